@@ -49,6 +49,7 @@ func WriteSummary(w io.Writer, r *result.Result, colour bool) error {
 	fact("faults", describeFaults(r))
 	fact("findings", describeFindings(r))
 	fact("telemetry", describeUndelivered(r.Telemetry))
+	fact("estimated", strings.Join(r.FastForward.Describe(), lineBreak))
 	fact("engine", describeCost(&r.Engine))
 	fact("digest", r.Digest)
 	_, err := io.WriteString(w, b.String())
@@ -67,6 +68,9 @@ func formatHeadline(r *result.Result, colour bool) string {
 	s := fmt.Sprintf("%s: %s at %v virtual", cmp.Or(r.Name, "fabric"), v, clock.Time(r.VirtualNS))
 	if r.VerdictReason != "" {
 		s += " (" + r.VerdictReason + ")"
+	}
+	if r.FastForward.HasSkipped() {
+		s += ", estimated by fast-forward"
 	}
 	t := &r.Totals
 	s += fmt.Sprintf("\n%d of %d flows completed, %d failed, %s\n", t.Completed, t.Flows, t.Failed, result.Bytes(t.Bytes))
@@ -353,13 +357,16 @@ func describeCost(e *result.Engine) string {
 	return s
 }
 
+// lineBreak continues a fact of the summary on the next line.
+const lineBreak = "\n            "
+
 // joinLimited joins up to maxItems items, one per line, and counts the rest.
 func joinLimited(items []string) string {
 	more := len(items) - maxItems
 	if more > 0 {
 		items = append(slices.Clone(items[:maxItems]), fmt.Sprintf("and %d more", more))
 	}
-	return strings.Join(items, "\n            ")
+	return strings.Join(items, lineBreak)
 }
 
 // sortedKeys returns the keys of m in natural order ("9" before "10").

@@ -67,6 +67,9 @@ type Options struct {
 	Stops []Pause
 	// OnBuild is called after construction and before the first window.
 	OnBuild func(*Fabric) error
+	// AcceptsEstimates lets run.fast_forward take effect. The caller must then
+	// label its output, and expect gaps in the records and samples.
+	AcceptsEstimates bool
 }
 
 // Pause calls Do after all events before At, for example to take a snapshot.
@@ -105,6 +108,7 @@ type Fabric struct {
 	deadlocks     *Deadlocks
 	waits         *fabric.WaitTracker
 	history       history
+	forwarded     *result.FastForward // nil without run.fast_forward
 }
 
 // Build creates the hosted devices and their engine. If hosted is nil, this
@@ -260,6 +264,7 @@ func Run(ctx context.Context, pl *plan.Plan, o Options) (*result.Result, error) 
 			return nil, err
 		}
 	}
+	f.forwarded = newFastForward(pl, f.findObstacle(&o))
 	f.Engine.Observe = budget.wrapObserver(f.newObserver(&o))
 	if o.Between == nil {
 		f.Engine.Stride = localStride(pl)
@@ -274,6 +279,7 @@ func Run(ctx context.Context, pl *plan.Plan, o Options) (*result.Result, error) 
 	eng.Workers, eng.Processes, eng.Generations = workers, 1, 1
 	eng.Windows = f.Engine.Windows()
 	r := f.Finish(res, f.Parts(res.Instant()), eng)
+	r.SetFastForward(f.forwarded)
 	budget.setVerdict(r)
 	return r, nil
 }
@@ -293,6 +299,7 @@ func Finish(pl *plan.Plan, res actors.Result, parts []*result.Part, dead *Deadlo
 	addVictimFindings(pl, r)
 	addDeadQPFindings(pl, r)
 	markSharedQPs(pl, r)
+	r.SetFastForward(newFastForward(pl, NeedsOneProcess))
 	result.SortFindings(r.Findings)
 	return r
 }

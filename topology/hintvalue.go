@@ -102,6 +102,10 @@ func countsBits(unitText string) bool {
 func (s *spec) guessQuantity(n *big.Rat, unitText string) string {
 	d, short := s.dimension, shortenUnit(unitText)
 	switch {
+	case d == percentages && unitText == "" && n.Cmp(big.NewRat(1, 10)) < 0:
+		return formatScaled(n, 100, 1) + "%"
+	case d == percentages && short == "/cent":
+		return formatDecimal(n) + "%"
 	case unitText == "":
 		return s.guessMissingUnit(n)
 	case d.factorOf(unitText) != 0:

@@ -123,7 +123,7 @@ func unitPattern(d *dimension) string {
 
 func scalarSchema(s *spec) object {
 	switch s.kind {
-	case kindRate, kindDuration, kindSize, kindLength:
+	case kindRate, kindDuration, kindSize, kindLength, kindPercent:
 		return object{"type": "string", "pattern": unitPattern(s.dimension)}
 	case kindInt:
 		if len(s.among) > 0 {

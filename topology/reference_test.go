@@ -35,7 +35,7 @@ lists are replaced. ‘--set PATH=VALUE‘ is applied last. A path addresses a l
 `
 
 var typeNames = map[valueKind]string{
-	kindMap: "mapping", kindRate: "rate", kindLength: "length", kindDuration: "time", kindSize: "size", kindInt: "integer",
+	kindMap: "mapping", kindRate: "rate", kindLength: "length", kindDuration: "time", kindSize: "size", kindPercent: "percentage", kindInt: "integer",
 	kindBool: "boolean", kindText: "string", kindLongText: "string", kindAlpha: "factor", kindProbability: "probability",
 }
 

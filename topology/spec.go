@@ -22,6 +22,7 @@ const (
 	kindLength
 	kindDuration
 	kindSize
+	kindPercent
 	kindInt
 	kindBool
 	kindWord // one of spec.words
@@ -76,6 +77,7 @@ var (
 	lengthSpec      = &spec{kind: kindLength, dimension: lengths, highest: "40000km", typical: "100m"}
 	durationSpec    = &spec{kind: kindDuration, dimension: durations, typical: "100us"}
 	sizeSpec        = &spec{kind: kindSize, dimension: sizes, highest: strconv.Itoa(maxSize>>40) + "TiB", typical: "1B"}
+	percentSpec     = &spec{kind: kindPercent, dimension: percentages}
 	boolSpec        = &spec{kind: kindBool}
 	textSpec        = &spec{kind: kindText}
 	longTextSpec    = &spec{kind: kindLongText}
@@ -155,7 +157,7 @@ func (s *spec) findProblem(text string) string {
 	}
 	ok := true
 	switch s.kind {
-	case kindRate, kindLength, kindDuration, kindSize:
+	case kindRate, kindLength, kindDuration, kindSize, kindPercent:
 		return s.findQuantityProblem(text)
 	case kindAlpha:
 		_, ok = parseAlpha(text)
@@ -224,7 +226,7 @@ func (s *spec) describeWords() string {
 func (s *spec) describe() string {
 	text := "a string"
 	switch s.kind {
-	case kindRate, kindLength, kindDuration, kindSize:
+	case kindRate, kindLength, kindDuration, kindSize, kindPercent:
 		text = s.dimension.description
 	case kindAlpha:
 		text = "a factor from 1/256 to 256 such as 1/8 or 8"

@@ -75,6 +75,11 @@ var (
 		scale:       []unit{{"m", 1e3}},
 		aliases:     []unit{{"mm", 1}, {"cm", 10}, {"km", 1e6}},
 	}
+	percentages = &dimension{
+		description: "a percentage such as 1%",
+		baseUnit:    "parts per million",
+		scale:       []unit{{"%", 1e4}},
+	}
 )
 
 // Upper limits of rates and sizes.

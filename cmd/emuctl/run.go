@@ -120,7 +120,7 @@ func (a *app) observeOptions(l *loadedFabric, f *runFlags) observe.Options {
 
 // runInProcess runs the fabric without a coordinator.
 func (a *app) runInProcess(ctx context.Context, l *loadedFabric, f *runFlags) (*result.Result, detailWriter, error) {
-	options := sim.Options{Workers: f.Workers}
+	options := sim.Options{Workers: f.Workers, AcceptsEstimates: true}
 	if a.errTTY {
 		options.Progress = newProgress(a.err, l.plan).showLocal
 	}
@@ -167,6 +167,9 @@ func (a *app) runOnLocalCluster(ctx context.Context, l *loadedFabric, f *runFlag
 	}
 	if f.Processes == "" && !a.json {
 		fmt.Fprintln(a.err, "in another terminal: emuctl status, top, explain, fault inject, set, pause, stop")
+	}
+	if l.plan.Run.FastForward > 0 {
+		fmt.Fprintln(a.err, "note:", sim.NeedsOneProcess)
 	}
 	outcome, err := launch.Run(ctx, l.plan, options)
 	a.clearProgress()

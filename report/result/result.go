@@ -10,24 +10,25 @@ package result
 // result.json. The JSON names are a stable interface. Equal runs encode to
 // equal bytes, except for the cost figures in Engine.
 type Result struct {
-	Schema        int                        `json:"schema"`              // Version of this format; currently 1.
-	Name          string                     `json:"name"`                // Name from the fabric file.
-	Seed          uint64                     `json:"seed"`                // Seed of all random draws.
-	Verdict       string                     `json:"verdict"`             // One of complete, limit, stalled, expectation failed or failed.
-	VerdictReason string                     `json:"verdict_reason"`      // Explanation of the verdict; may be empty.
-	VirtualNS     NS                         `json:"virtual_ns"`          // Virtual time at which the run ended.
-	Digest        string                     `json:"digest"`              // Hash of the devices' behaviour; equal input gives an equal digest.
-	Engine        Engine                     `json:"engine"`              // Cost of the run.
-	Totals        Totals                     `json:"totals"`              // Sums over the whole fabric.
-	Flows         map[string]*FlowLine       `json:"flows"`               // Outcome of each workload line, by name.
-	Jobs          map[string]*Job            `json:"jobs,omitempty"`      // Steps and collectives of each line that is a job, by name.
-	RNICs         map[string]*RNICCounters   `json:"rnics"`               // Counters of each RNIC, by name.
-	Switches      map[string]*SwitchCounters `json:"switches"`            // Counters of each switch, by name.
-	Deadlocks     []Deadlock                 `json:"deadlocks"`           // PFC deadlocks, in time order.
-	Findings      []Finding                  `json:"findings"`            // Observations that deserve attention.
-	Faults        map[string]*FaultResult    `json:"faults"`              // Effect of each fault and change, by name.
-	Traces        []Trace                    `json:"traces"`              // Retransmit chains; a long list is truncated.
-	Telemetry     *Telemetry                 `json:"telemetry,omitempty"` // Accounting of chains and exported samples.
+	Schema        int                        `json:"schema"`                 // Version of this format; currently 1.
+	Name          string                     `json:"name"`                   // Name from the fabric file.
+	Seed          uint64                     `json:"seed"`                   // Seed of all random draws.
+	Verdict       string                     `json:"verdict"`                // One of complete, limit, stalled, expectation failed or failed.
+	VerdictReason string                     `json:"verdict_reason"`         // Explanation of the verdict; may be empty.
+	VirtualNS     NS                         `json:"virtual_ns"`             // Virtual time at which the run ended.
+	Digest        string                     `json:"digest"`                 // Hash of the devices' behaviour; equal input gives an equal digest.
+	Engine        Engine                     `json:"engine"`                 // Cost of the run.
+	FastForward   *FastForward               `json:"fast_forward,omitempty"` // What run.fast_forward skipped; absent without that setting.
+	Totals        Totals                     `json:"totals"`                 // Sums over the whole fabric.
+	Flows         map[string]*FlowLine       `json:"flows"`                  // Outcome of each workload line, by name.
+	Jobs          map[string]*Job            `json:"jobs,omitempty"`         // Steps and collectives of each line that is a job, by name.
+	RNICs         map[string]*RNICCounters   `json:"rnics"`                  // Counters of each RNIC, by name.
+	Switches      map[string]*SwitchCounters `json:"switches"`               // Counters of each switch, by name.
+	Deadlocks     []Deadlock                 `json:"deadlocks"`              // PFC deadlocks, in time order.
+	Findings      []Finding                  `json:"findings"`               // Observations that deserve attention.
+	Faults        map[string]*FaultResult    `json:"faults"`                 // Effect of each fault and change, by name.
+	Traces        []Trace                    `json:"traces"`                 // Retransmit chains; a long list is truncated.
+	Telemetry     *Telemetry                 `json:"telemetry,omitempty"`    // Accounting of chains and exported samples.
 
 	// Detail backs the other files of an output directory. It is nil for a
 	// result that was read from a file.

@@ -94,6 +94,9 @@ type Run struct {
 	Workers int            // 0 chooses by fabric size
 	Memory  int64          // limit per process in bytes; 0 for none
 	ListAll bool           // never fold completions into histograms; set by commands, not by files
+	// FastForward is the error that the run may accept in order to skip phases, in
+	// parts per million. Zero requests an exact run.
+	FastForward int64 `json:",omitempty"`
 }
 
 // A Device is a switch or an RNIC.

@@ -1,0 +1,123 @@
+package result
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strconv"
+)
+
+// FastForward accounts for the phases that a run extrapolated instead of simulating
+// them. Errors are fractions: 0.01 is 1 %.
+type FastForward struct {
+	Tolerance    float64 `json:"tolerance"`              // The value of run.fast_forward; 0.01 is 1 %.
+	SkippedNS    NS      `json:"skipped_ns"`             // Virtual time that was not simulated. If it is 0, the result is exact.
+	ErrorBound   float64 `json:"error_bound"`            // Relative error to expect at most. It rests on measurements and is not a proof.
+	Covers       string  `json:"covers,omitempty"`       // The figures to which the bound applies.
+	Extrapolated string  `json:"extrapolated,omitempty"` // The figures that are estimates without a bound.
+	Omitted      string  `json:"omitted,omitempty"`      // The output that describes only the simulated time.
+	Audits       int     `json:"audits"`                 // Phases whose prediction was compared with a simulation.
+	AuditsFailed int     `json:"audits_failed"`          // Audits that found an error above the tolerance.
+	Note         string  `json:"note,omitempty"`         // Why nothing was skipped.
+	Phases       []Phase `json:"phases"`                 // The skipped phases, in time order.
+}
+
+// The kinds of [Phase].
+const (
+	PhaseSteady = "steady" // every flow kept its rate
+	PhaseReused = "reused" // the fabric repeated work that it had simulated before
+)
+
+// A Phase is an interval of virtual time that a run skipped.
+type Phase struct {
+	Kind       string  `json:"kind"`            // Either steady or reused.
+	FromNS     NS      `json:"from_ns"`         // Start time.
+	ToNS       NS      `json:"to_ns"`           // End time.
+	ErrorBound float64 `json:"error_bound"`     // Relative error expected at most when the phase was skipped.
+	Audit      *Audit  `json:"audit,omitempty"` // The check of the prediction; absent if there was none.
+}
+
+// An Audit compares the prediction for a phase with a simulation.
+type Audit struct {
+	SimulatedNS NS      `json:"simulated_ns"` // Virtual time simulated for the comparison.
+	Error       float64 `json:"error"`        // Relative error found.
+}
+
+// CodeAuditFailed is the finding code for an audit that exceeded the tolerance.
+const CodeAuditFailed = "fast_forward_audit"
+
+// SetFastForward attaches f to r, derives its totals from its phases, and adds a
+// finding if an audit failed. It does nothing if f is nil.
+func (r *Result) SetFastForward(f *FastForward) {
+	if f == nil {
+		return
+	}
+	r.FastForward = f
+	if len(f.Phases) == 0 {
+		f.Note = cmp.Or(f.Note, "no phase was steady or repeated for long enough")
+		return
+	}
+	f.Note = ""
+	f.Covers = "duration and goodput of each workload line, and mean step times"
+	f.Extrapolated = "single flows, FCT distributions, and counters of frames, marks and pauses"
+	f.Omitted = "events, traces, watermarks and hops"
+	for i := range f.Phases {
+		f.addPhase(&f.Phases[i])
+	}
+	if f.AuditsFailed > 0 {
+		r.Findings = append(r.Findings, Finding{
+			Code: CodeAuditFailed, Where: "run.fast_forward",
+			Text: fmt.Sprintf("an audit found an error of %s, above the tolerance of %s; confirm the result with --set run.fast_forward=off",
+				formatPercent(f.ErrorBound), formatPercent(f.Tolerance)),
+		})
+		SortFindings(r.Findings)
+	}
+}
+
+// addPhase rounds the errors of p and adds it to the totals.
+func (f *FastForward) addPhase(p *Phase) {
+	roundUp := func(x float64) float64 { return math.Ceil(math.Round(x*1e8)/1e4) / 1e4 }
+	p.ErrorBound = roundUp(p.ErrorBound)
+	f.SkippedNS += p.ToNS - p.FromNS
+	f.ErrorBound = max(f.ErrorBound, p.ErrorBound)
+	if a := p.Audit; a != nil {
+		if f.Audits++; a.Error > f.Tolerance {
+			f.AuditsFailed++
+		}
+		a.Error = roundUp(a.Error)
+		f.ErrorBound = max(f.ErrorBound, a.Error)
+	}
+}
+
+// HasSkipped reports whether the result holds estimates. f may be nil.
+func (f *FastForward) HasSkipped() bool { return f != nil && f.SkippedNS > 0 }
+
+// Describe returns lines of text that say what was skipped and what follows from it.
+// It returns nil if f is nil.
+func (f *FastForward) Describe() []string {
+	if f == nil {
+		return nil
+	}
+	if !f.HasSkipped() {
+		return []string{"nothing, so the result is exact: " + f.Note}
+	}
+	phases, audits := fmt.Sprintf("%d phases", len(f.Phases)), fmt.Sprintf("%d of %d audits passed", f.Audits, f.Audits)
+	if len(f.Phases) == 1 {
+		phases = "1 phase"
+	}
+	if f.AuditsFailed > 0 {
+		audits = fmt.Sprintf("%d of %d audits FAILED", f.AuditsFailed, f.Audits)
+	} else if f.Audits == 0 {
+		audits = "not audited"
+	}
+	return []string{
+		fmt.Sprintf("%s skipped in %s; %s", Span(f.SkippedNS), phases, audits),
+		fmt.Sprintf("expected within %s: %s", formatPercent(f.ErrorBound), f.Covers),
+		"without a bound: " + f.Extrapolated,
+		"simulated time only: " + f.Omitted,
+	}
+}
+
+func formatPercent(fraction float64) string {
+	return strconv.FormatFloat(100*fraction, 'g', 3, 64) + "%"
+}
