@@ -9,6 +9,7 @@ import (
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/nodes/fabric"
 	"github.com/rocemu/rocemu/nodes/wire"
+	"github.com/rocemu/rocemu/sim/credit"
 	"github.com/rocemu/rocemu/topology/plan"
 )
 
@@ -162,6 +163,16 @@ func Loads(pl *plan.Plan) [][]Load {
 // the fraction of them that does if switches spray evenly. It visits nothing if
 // [Walk] fails.
 func VisitPorts(pl *plan.Plan, p Probe, visit func(end plan.CableEnd, fraction float64)) {
+	visitHops(pl, p, func(h credit.Hop, fraction float64) { visit(plan.CableEnd{Dev: h.Dev, Port: h.Port.Num}, fraction) })
+}
+
+// traceRoute returns the hops that frames like p can take, or nil if [Walk] fails.
+func traceRoute(pl *plan.Plan, p Probe) (route credit.Route) {
+	visitHops(pl, p, func(h credit.Hop, _ float64) { route = append(route, h) })
+	return route
+}
+
+func visitHops(pl *plan.Plan, p Probe, visit func(h credit.Hop, fraction float64)) {
 	type branch struct {
 		via      *plan.Port // one of the ports that lead to a device
 		fraction float64
@@ -170,7 +181,7 @@ func VisitPorts(pl *plan.Plan, p Probe, visit func(end plan.CableEnd, fraction f
 	if err != nil {
 		return
 	}
-	visit(plan.CableEnd{Dev: legs[0].Dev, Port: legs[0].Out}, 1)
+	visit(credit.Hop{Dev: legs[0].Dev, Port: p.SourcePort(pl), Queue: legs[0].Queue}, 1)
 	tier := []branch{{p.SourcePort(pl), 1}}
 	for range legs[1:] {
 		var next []branch
@@ -184,7 +195,7 @@ func VisitPorts(pl *plan.Plan, p Probe, visit func(end plan.CableEnd, fraction f
 			}
 			for _, num := range leg.Members {
 				port, fraction := &pl.Devices[leg.Dev].Ports[num-1], b.fraction/float64(len(leg.Members))
-				visit(plan.CableEnd{Dev: leg.Dev, Port: port.Num}, fraction)
+				visit(credit.Hop{Dev: leg.Dev, Port: port, Queue: leg.Queue}, fraction)
 				if i := slices.IndexFunc(next, func(n branch) bool { return n.via.Peer == port.Peer }); i >= 0 {
 					next[i].fraction += fraction
 				} else {

@@ -19,6 +19,15 @@ func sumTraffic(ports []nicPort) (sent, delivered result.Count) {
 	return sent, delivered
 }
 
+// reportTraffic is like sumTraffic, but includes the frames that were not simulated.
+func (r *RNIC) reportTraffic(ports []nicPort) (sent, delivered result.Count) {
+	sent, delivered = sumTraffic(ports)
+	for i := range ports {
+		sent = sent.Plus(r.stats.txCredited[ports[i].index])
+	}
+	return sent, delivered
+}
+
 // stats are the counters that neither the ports nor the transport keep.
 type stats struct {
 	rxPause, txPause                [8]uint64         // XOFF frames, by priority
@@ -32,6 +41,8 @@ type stats struct {
 	// Terms of frame conservation; see result.LinkCounts.
 	txLost, txInjected, rxDropped, rxInjected perPort
 
+	txCredited perPort // see CreditSent; a run that credits frames takes no snapshots
+
 	samples   result.Samples
 	latencies result.Latencies
 }
@@ -40,7 +51,7 @@ type stats struct {
 // counted up to end.
 func (r *RNIC) Counters(end clock.Time) *result.RNICCounters {
 	c, s := &r.counters, &r.stats
-	tx, rx := sumTraffic(r.fabricPorts())
+	tx, rx := r.reportTraffic(r.fabricPorts())
 	out := &result.RNICCounters{
 		LocalAckTimeoutErr: c.LocalAckTimeoutErr, PacketSeqErr: c.PacketSeqErr, RNRNakRetryErr: c.RnrNakRetryErr,
 		ImpliedNakSeqErr: c.ImpliedNakSeqErr, TransportExceeded: c.TransportRetriesExc, RNRExceeded: c.RnrRetriesExc,

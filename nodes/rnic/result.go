@@ -14,7 +14,7 @@ import (
 func (r *RNIC) Fill(part *result.Part, end clock.Time) {
 	part.RNIC, part.Drops, part.Retransmitted = r.Counters(end), r.Drops(), r.Retransmitted()
 	part.Samples, part.Latencies, part.Datagrams = r.stats.samples, r.stats.latencies, r.datagrams.Flows()
-	tx, rx := sumTraffic(r.ports)
+	tx, rx := r.reportTraffic(r.ports)
 	part.Balance = result.Balance{Originated: tx, Out: tx, In: rx, Consumed: rx} // an RNIC forwards nothing
 	for i := range r.ports {
 		part.Links = append(part.Links, r.linkCounts(&r.ports[i]))
@@ -34,7 +34,7 @@ func (r *RNIC) Fill(part *result.Part, end clock.Time) {
 func (r *RNIC) linkCounts(p *nicPort) result.LinkCounts {
 	i, s := p.index, &r.stats
 	c := result.LinkCounts{
-		Port: p.num, Sent: p.sent, Injected: s.txInjected[i], Lost: s.txLost[i],
+		Port: p.num, Sent: p.sent.Plus(s.txCredited[i]), Injected: s.txInjected[i], Lost: s.txLost[i],
 		Delivered: p.delivered, RxDropped: s.rxDropped[i], RxInjected: s.rxInjected[i],
 	}
 	if r.faults.schedule == nil {

@@ -32,15 +32,21 @@ type FoldedLatencies struct {
 	Spans Spans
 }
 
-// Fold adds a completion to its flow's summary. Its duration enters the
-// histogram only if timed is set.
-func (s *Samples) Fold(flow int32, start, end clock.Time, st roce.Status, timed bool) {
+// Extend returns the summary of a flow, after making it cover the time from start to end.
+func (s *Samples) Extend(flow int32, start, end clock.Time) *Folded {
 	i, ok := slices.BinarySearchFunc(s.Folded, flow, func(f Folded, id int32) int { return int(f.Flow - id) })
 	if !ok {
 		s.Folded = slices.Insert(s.Folded, i, Folded{Flow: flow, First: start, ErrAt: clock.Never})
 	}
 	f := &s.Folded[i]
 	f.First, f.Last = min(f.First, start), max(f.Last, end)
+	return f
+}
+
+// Fold adds a completion to its flow's summary. Its duration enters the
+// histogram only if timed is set.
+func (s *Samples) Fold(flow int32, start, end clock.Time, st roce.Status, timed bool) {
+	f := s.Extend(flow, start, end)
 	f.Statuses[st]++
 	if st != roce.Success {
 		if end < f.ErrAt {
@@ -131,6 +137,26 @@ func (s *Spans) mergeFrom(x *Spans) {
 	s.Hi += x.Hi + c
 	for i, class := range x.Class {
 		s.addToBucket(class, x.Count[i])
+	}
+}
+
+// AddScaled adds n durations that are distributed like those of x. It adds nothing
+// if x is empty.
+func (s *Spans) AddScaled(x *Spans, n int64) {
+	if x.N == 0 || n == 0 {
+		return
+	}
+	mean, _ := bits.Div64(x.Hi, x.Lo, uint64(x.N))
+	hi, lo := bits.Mul64(mean, uint64(n))
+	s.mergeFrom(&Spans{N: n, Hi: hi, Lo: lo, Min: x.Min, Max: x.Max})
+	var seen, added uint64
+	for i, class := range x.Class {
+		seen += x.Count[i]
+		hi, lo = bits.Mul64(seen, uint64(n))
+		if due, _ := bits.Div64(hi, lo, uint64(x.N)); due > added {
+			s.addToBucket(class, due-added)
+			added = due
+		}
 	}
 }
 

@@ -118,6 +118,9 @@ func (c *Count) Add(n int) {
 // Plus returns the sum of c and o.
 func (c Count) Plus(o Count) Count { return Count{c.Frames + o.Frames, c.Bytes + o.Bytes} }
 
+// Times returns n times c.
+func (c Count) Times(n int64) Count { return Count{c.Frames * uint64(n), c.Bytes * uint64(n)} }
+
 // String formats c as in "3 frames (270 B)".
 func (c Count) String() string { return fmt.Sprintf("%d frames (%d B)", c.Frames, c.Bytes) }
 

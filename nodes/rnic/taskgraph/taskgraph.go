@@ -68,9 +68,12 @@ func New(p *plan.TaskGraph, flows int) *Machine {
 }
 
 // Raise counts an event. The host must call [Machine.Run] before time advances.
-func (m *Machine) Raise(id plan.Counter) {
+func (m *Machine) Raise(id plan.Counter) { m.RaiseBy(id, 1) }
+
+// RaiseBy is like Raise for n events.
+func (m *Machine) RaiseBy(id plan.Counter, n int64) {
 	c, first := &m.counters[id], len(m.woken)
-	c.value++
+	c.value += n
 	for link := &c.sleepers; *link != endOfList; {
 		if w := &m.waiters[*link]; w.threshold > c.value {
 			link = &w.next
