@@ -12,10 +12,9 @@ import (
 // training steps of 8 to 3,072 RNICs; bench/README.md has the comparison.
 const (
 	memBase    = 45_000_000
-	memRNIC    = 13_000 // per RNIC, once it is built
+	memRNIC    = 33_000 // per RNIC, with its traffic and counters
 	memPort    = 11_000 // per switch port
-	memActive  = 20_000 // extra per RNIC for its traffic and counters
-	memQP      = 3_300
+	memQP      = 2_200
 	memFlow    = 500
 	memRequest = 110 // per request whose completion is kept individually
 	memTask    = 350
@@ -187,7 +186,7 @@ func (e *Estimate) estimateMemory(p *plan.Plan, requests []float64) {
 	for _, n := range requests {
 		e.KeptRequests += min(n, limit)
 	}
-	e.Memory = memBase + residentBytes(p, nil) + int64(len(p.RNICs)*memActive+e.QPs*memQP+e.Flows*memFlow) + int64(e.KeptRequests)*memRequest
+	e.Memory = memBase + runningBytes(p, nil) + int64(e.KeptRequests)*memRequest
 	for _, graph := range p.TaskGraphs {
 		for _, task := range graph.Tasks {
 			e.Memory += memTask + int64(min(uint64(task.Runs), uint64(task.Timed)))*memTaskRun
@@ -195,9 +194,10 @@ func (e *Estimate) estimateMemory(p *plan.Plan, requests []float64) {
 	}
 }
 
-// residentBytes returns the bytes that the hosted devices occupy before anything is
-// sent. A nil hosted means all devices.
-func residentBytes(p *plan.Plan, hosted func(dev int32) bool) int64 {
+// runningBytes returns the bytes that the hosted devices occupy once their flows have
+// started, assuming that flows are spread evenly. A nil hosted means all devices.
+func runningBytes(p *plan.Plan, hosted func(dev int32) bool) int64 {
+	perRNIC := memRNIC + (int64(len(p.QPs))*memQP+int64(len(p.Flows))*memFlow)/int64(max(len(p.RNICs), 1))
 	var n int64
 	for i := range p.Devices {
 		d := &p.Devices[i]
@@ -206,7 +206,7 @@ func residentBytes(p *plan.Plan, hosted func(dev int32) bool) int64 {
 		case d.Switch != nil:
 			n += int64(len(d.Ports))*memPort + 4*int64(len(p.RNICs))
 		default:
-			n += memRNIC
+			n += perRNIC
 		}
 	}
 	return n

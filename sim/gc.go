@@ -26,6 +26,7 @@ type gcTuner struct {
 	disabled bool
 	built    bool
 	spare    int64
+	expected int64 // size that the live heap will reach; 0 if unknown
 }
 
 // gcState is the tuning state shared by all runs in this process.
@@ -33,6 +34,7 @@ var gcState struct {
 	sync.Mutex
 	runs     int
 	spare    int64 // total heap growth allowed to the built runs
+	expected int64 // total of the built runs
 	before   int   // previous GC percentage, restored after the last run
 	retuning bool  // a cleanup awaits the next collection
 }
@@ -70,7 +72,8 @@ func (c *gcTuner) tuneForRun() {
 	live := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(live)
 	gcState.spare, c.built = gcState.spare+c.spare, true
-	debug.SetGCPercent(gcPercent(int64(live[0].Value.Uint64()), gcState.spare))
+	gcState.expected += c.expected
+	setGCPercent(int64(live[0].Value.Uint64()))
 	if !gcState.retuning {
 		retuneAfterNextGC()
 	}
@@ -86,10 +89,16 @@ func retuneAfterNextGC() {
 		if gcState.retuning = false; gcState.spare > 0 {
 			live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 			metrics.Read(live)
-			debug.SetGCPercent(gcPercent(int64(live[0].Value.Uint64()), gcState.spare))
+			setGCPercent(int64(live[0].Value.Uint64()))
 			retuneAfterNextGC()
 		}
 	}, struct{}{})
+}
+
+// setGCPercent tunes the collector for a heap of live bytes. QPs are created on first
+// use, and collections during that growth would free nothing. The caller must hold gcState.
+func setGCPercent(live int64) {
+	debug.SetGCPercent(gcPercent(live, gcState.spare+max(gcState.expected-live, 0)))
 }
 
 // gcPercent returns the GC percentage that lets a heap of live bytes grow by spare.
@@ -106,6 +115,7 @@ func (c *gcTuner) close() {
 	defer gcState.Unlock()
 	if c.built {
 		gcState.spare -= c.spare
+		gcState.expected -= c.expected
 	}
 	if gcState.runs--; gcState.runs == 0 {
 		debug.SetGCPercent(gcState.before)

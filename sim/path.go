@@ -45,10 +45,18 @@ func (l *Leg) serialisationTime(n int64) clock.Duration {
 // leg is the latency on an idle fabric. If a route is missing or loops, Walk
 // returns the legs so far and an error that names the device.
 func Walk(pl *plan.Plan, p Probe) ([]Leg, error) {
-	const closLegs = 4 // RNIC, leaf, spine, leaf
+	// Walk is inlined, so the legs stay on the stack of a caller that does not keep them.
+	return walkInto(make([]Leg, 0, closLegs), pl, p)
+}
+
+// closLegs is the length of a path through three tiers of switches.
+const closLegs = 6
+
+// walkInto implements [Walk] with the storage of legs, which must be empty.
+func walkInto(legs []Leg, pl *plan.Plan, p Probe) ([]Leg, error) {
 	sender := pl.RNIC(p.From)
 	prio := sender.NIC.Priority(p.DSCP, p.PCP)
-	legs := append(make([]Leg, 0, closLegs), Leg{Dev: sender.ID, Out: int(p.Ports.Src) + 1, TC: prio, PG: prio, Queue: prio, Ways: 1})
+	legs = append(legs, Leg{Dev: sender.ID, Out: int(p.Ports.Src) + 1, TC: prio, PG: prio, Queue: prio, Ways: 1})
 	p.Len += p.TagBytes(pl)
 	for {
 		s := &legs[len(legs)-1]

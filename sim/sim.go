@@ -126,8 +126,8 @@ func Build(pl *plan.Plan, hosted func(dev int32) bool, workers int) (*Fabric, er
 	case plan.UntilStopped:
 		cfg.Live = true
 	}
-	if len(pl.Devices) >= hugeDevices {
-		mem.Reserve(residentBytes(pl, hosted))
+	if n := runningBytes(pl, hosted); n >= mem.MinReserve {
+		mem.Reserve(n)
 	}
 	acts := make([]actors.Actor, len(pl.Devices))
 	f.settings = topology.NewTimeline(pl)
@@ -184,8 +184,7 @@ func (f *Fabric) Schedule(ft *plan.Fault, index int32) error {
 	return nil
 }
 
-// hugeDevices is the fabric size from which TLB misses make huge pages
-// worthwhile.
+// hugeDevices is the fabric size from which devices no longer fit the CPU caches.
 const hugeDevices = 512
 
 // batchWindows is the maximum number of windows between observer calls.
@@ -242,6 +241,7 @@ func Run(ctx context.Context, pl *plan.Plan, o Options) (*result.Result, error) 
 	ctx, budget.stop = context.WithCancel(ctx)
 	defer budget.stop()
 	gc := newGCTuner()
+	gc.expected = runningBytes(pl, nil)
 	defer gc.close()
 	workers := Workers(pl, o.Workers, UsableCores())
 	f, err := Build(pl, nil, workers)

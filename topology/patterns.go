@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/rocemu/rocemu/actors/mem"
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/topology/plan"
 )
@@ -53,6 +54,15 @@ func (w *workloadBuilder) warnUnusedKeys(l *workloadLine) {
 	}
 }
 
+// reserveFlows makes room for n more flows of a line, and for their QPs.
+func (w *workloadBuilder) reserveFlows(l *workloadLine, n int) {
+	p := w.resolver.plan
+	n = min(n, maxFlows-len(p.Flows))
+	if p.Flows = mem.Grow(p.Flows, n); l.transport == plan.RC {
+		p.QPs = mem.Grow(p.QPs, n)
+	}
+}
+
 // expandIncast connects every RNIC in from to every RNIC in to.
 func (w *workloadBuilder) expandIncast(l *workloadLine) {
 	for _, to := range l.to {
@@ -88,6 +98,7 @@ func (w *workloadBuilder) expandPermutation(l *workloadLine) {
 // successor.
 func (w *workloadBuilder) expandAllToAll(l *workloadLine) {
 	m := w.patternMembers(l)
+	w.reserveFlows(l, min(len(m)*(len(m)-1), maxFlows)*l.qps)
 	for i := range m {
 		for d := 1; d < len(m) && !w.full; d++ {
 			w.addFlows(l, m[i], m[(i+d)%len(m)])

@@ -2,4 +2,6 @@
 
 package mem
 
-func adviseHugePages([]byte) {}
+func growStack() {}
+
+func adviseHugePages(start, size uintptr) {}

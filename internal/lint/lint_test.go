@@ -106,7 +106,7 @@ var importTable = []rule{
 	{"report", []string{"clock", "internal/atomicfile", "internal/natural", "internal/suggest"}},
 	{"nodes/leaf", []string{"topology/plan"}},
 	{"nodes/spine", []string{"topology/plan"}},
-	{"topology", []string{"clock", "internal/natural", "internal/suggest", "nodes/hostif", "nodes/record", "nodes/wire", "nodes/leaf", "nodes/spine"}},
+	{"topology", []string{"actors/mem", "clock", "internal/natural", "internal/suggest", "nodes/hostif", "nodes/record", "nodes/wire", "nodes/leaf", "nodes/spine"}},
 	{"nodes/fabric/mmu", []string{"actors/mem", "actors/snap"}},
 	{"actors/snap", []string{"clock", "nodes/wire", "nodes/record"}},
 	{"actors", []string{"actors", "clock", "nodes/wire"}},

@@ -30,7 +30,7 @@ type rateLimit struct {
 func (r *RNIC) initRateControl(q *queuePair) {
 	c := &q.rate
 	var flows []int32
-	if !q.isHosted() {
+	if r.index.hasRates && !q.isHosted() {
 		flows = r.plan.QPs[q.id].Flows
 	}
 	for _, id := range flows {

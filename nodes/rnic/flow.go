@@ -41,6 +41,7 @@ const (
 func (r *RNIC) initFlows() {
 	ids := r.index.flowsFrom[r.num-1]
 	r.flows = make([]flow, len(ids))
+	r.flowTimers = slices.Grow(r.flowTimers, len(ids))
 	for i, id := range ids {
 		spec, fl := &r.plan.Flows[id], &r.flows[i]
 		*fl = flow{spec: spec, index: int32(i), due: spec.Start}

@@ -17,6 +17,7 @@ type Index struct {
 
 	plan           *plan.Plan
 	hasUDP         bool
+	hasRates       bool // some flow has a rate limit
 	hasSecondPorts bool // some RNIC has two fabric ports
 
 	// IDs in the plan, indexed by RNIC number - 1. Flow IDs are sorted.
@@ -74,6 +75,7 @@ func NewIndex(pl *plan.Plan) *Index {
 	}
 	for i := range pl.Flows {
 		f := &pl.Flows[i]
+		x.hasRates = x.hasRates || f.Rate > 0
 		if f.Recorded() != nil {
 			continue
 		}

@@ -2,7 +2,9 @@ package rnic
 
 import (
 	"slices"
+	"unsafe"
 
+	"github.com/rocemu/rocemu/actors/mem"
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/nodes/rnic/qp"
 	"github.com/rocemu/rocemu/nodes/roce"
@@ -72,7 +74,7 @@ func (r *RNIC) activateQP(q *queuePair) {
 	spec := r.specOf(q)
 	local, peer, peerQPN := r.paramsOf(q)
 	q.egress.prio = r.plannedEgress(q).prio // a program sets the DSCP of its QP late
-	q.rc = newAlignedQP()
+	q.rc = r.allocateQP()
 	q.rc.Init(qp.Params{
 		Cfg: r.configOf(q), Counters: &r.counters, Memory: &r.memory,
 		QPN: q.localQPN(), PeerQPN: peerQPN, Src: r.num, Dst: q.peer, SPort: spec.SPort, TOS: spec.DSCP<<2 | wire.ECT0,
@@ -86,6 +88,30 @@ func (r *RNIC) activateQP(q *queuePair) {
 		r.applyRNRFaults(q)
 	}
 	r.initRateControl(q)
+}
+
+// slabQPs is the number of QPs in a slab. A slab exceeds 32 KiB, so the allocator
+// aligns it to a page and adds no header.
+const slabQPs = 64
+
+// allocateQP returns storage for a QP. An RNIC with many QPs packs them into slabs in
+// order of first use, which is also the order in which they take turns.
+func (r *RNIC) allocateQP() *qp.QP {
+	if len(r.qps) < manyQPs {
+		return newAlignedQP()
+	}
+	if len(r.slab) == 0 {
+		r.slab = make([]paddedQP, slabQPs)
+	}
+	q := &r.slab[0].QP
+	r.slab = r.slab[1:]
+	return q
+}
+
+// A paddedQP fills a whole number of cache lines.
+type paddedQP struct {
+	qp.QP
+	_ [(mem.Line - unsafe.Sizeof(qp.QP{})%mem.Line) % mem.Line]byte
 }
 
 // newAlignedQP allocates a QP at the start of a cache line. The padding

@@ -88,6 +88,7 @@ type cold struct {
 	blockedFlows int32               // flows that wait for the task graph
 	parked       [8]ring[sender]     // senders waiting for the end of a pause, by priority
 	cnps         []wire.Frame        // waiting to be sent
+	slab         []paddedQP          // unused storage; see allocateQP
 	memory       qp.Memory
 	srq          *qp.RecvQueue      // nil unless the planned QPs share their receives
 	host         *hostState         // nil unless real programs have used the RNIC
