@@ -35,6 +35,8 @@ type LocalOptions struct {
 	Log       hclog.Logger
 	Stderr    io.Writer // receives the children's logs, if set
 	Silence   time.Duration
+	// SharedMemory makes the children pass batches through memory instead of NATS.
+	SharedMemory bool
 	// Lost, if set, is called when a child exits unexpectedly.
 	Lost func(name string, err error)
 }
@@ -252,6 +254,9 @@ func (l *Local) startJanitor() error {
 func (l *Local) startProcess(i, restarts int) error {
 	name := fmt.Sprintf("p%d", i+1)
 	args := []string{"--name", name, "--nats", l.URL, "--creds", l.memberSeed(), "--data", filepath.Join(l.Dir, name), "--shared", l.sharedDir(), "--workers", strconv.Itoa(max(1, l.opts.Workers)), "--cores", "1"}
+	if l.opts.SharedMemory {
+		args = append(args, "--shared-memory", filepath.Join(l.Dir, "lanes"))
+	}
 	if l.opts.Devices != nil {
 		for _, d := range l.opts.Devices[i] {
 			args = append(args, "--devices", d)

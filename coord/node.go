@@ -56,6 +56,9 @@ type Config struct {
 	// Shared is a directory that all processes can access. If set, it replaces
 	// the JetStream object store.
 	Shared string
+	// SharedMemory, if set, is a directory through which the slots on this machine
+	// pass batches.
+	SharedMemory string
 	// Ephemeral is set for a ledger that does not outlive the process. Its log
 	// is not synced, and the process does not monitor its health.
 	Ephemeral bool
@@ -187,11 +190,11 @@ func (n *Node) connectNATS(ctx context.Context) (err error) {
 	if d.OnEvent == nil {
 		d.OnEvent = func(what string, err error) { n.log.Warn("nats", "event", what, "err", err) }
 	}
-	d.Name = n.cfg.Name + "-batches"
+	d.Name, d.Unbuffered = n.cfg.Name+"-batches", true
 	if n.batchConn, err = d.Dial(); err != nil {
 		return err
 	}
-	d.Name = n.cfg.Name + "-control"
+	d.Name, d.Unbuffered = n.cfg.Name+"-control", false
 	if n.controlConn, err = d.Dial(); err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ type Config struct {
 	Hub bool
 	Dir string // directory for batches beyond Retain; if empty, exceeding Retain is an error
 	// Restarted means that the peers may be far ahead, so the carrier requests
-	// their batches without waiting for a timeout.
+	// many batches at a time.
 	Restarted bool
 }
 
@@ -58,6 +58,7 @@ type Carrier struct {
 	bus      Bus
 	batchSub Sub
 	nakSub   Sub
+	shared   *sharedMemory // nil without ShareMemory
 
 	peers      []peer
 	contentBuf []byte
@@ -142,6 +143,9 @@ func (c *Carrier) Close() {
 	c.batchSub.Close()
 	c.nakSub.Close()
 	c.done.Wait()
+	if c.shared != nil {
+		c.shared.close()
+	}
 	for i := range c.retained {
 		c.retained[i].close()
 	}
@@ -213,7 +217,9 @@ func (c *Carrier) sendBatch(dst int, n uint64, x *Content) error {
 	if err := c.retainBatch(dst, n, c.contentBuf, h); err != nil {
 		return err
 	}
-	c.messageBuf = c.publishBatch(c.messageBuf, dst, n, n+1, c.contentBuf, h)
+	if !c.putInLane(dst, n, c.contentBuf, h) {
+		c.messageBuf = c.publishBatch(c.messageBuf, dst, n, n+1, c.contentBuf, h)
+	}
 	return nil
 }
 
@@ -230,10 +236,8 @@ func (c *Carrier) publishBatch(buf []byte, dst int, n, head uint64, content []by
 	size := min(FragmentSize, c.bus.MaxPayload()-headerLen)
 	fragments := max(1, (len(content)+size-1)/size)
 	subject := BatchSubject(c.cfg.Run, dst)
-	h := header{
-		kind: kindBatch, src: uint16(c.cfg.Self), dst: uint16(dst), fragments: uint16(fragments), key: c.cfg.Key, window: n, head: head,
-		total: uint32(len(content)), hash: hash,
-	}
+	h := c.newHeader(kindBatch, dst, n, head)
+	h.fragments, h.total, h.hash = uint16(fragments), uint32(len(content)), hash
 	for i := range fragments {
 		h.fragment = uint16(i)
 		buf = h.appendTo(buf[:0])
@@ -282,6 +286,9 @@ func (c *Carrier) markDelivered(src int, n uint64, h Hash) {
 	p := &c.peers[src]
 	delete(p.batches, n)
 	p.next = n + 1
+	if c.shared != nil {
+		c.shared.file.Lanes[src].Expect(p.next)
+	}
 	if len(p.hashes) >= maxHashes {
 		p.hashes = append([]Hash(nil), p.hashes[maxHashes/2:]...)
 		p.firstHash += maxHashes / 2
@@ -289,16 +296,35 @@ func (c *Carrier) markDelivered(src int, n uint64, h Hash) {
 	p.hashes = append(p.hashes, h)
 }
 
-// awaitBatch returns batch n of src. It sends NAKs with exponential backoff
-// until the batch arrives.
-func (c *Carrier) awaitBatch(ctx context.Context, src int, n uint64) (*assembly, error) {
-	p := &c.peers[src]
-	if a := p.batches[n]; a != nil && a.content != nil {
-		return a, nil
+// findArrived returns batch n of src, or nil if it has not arrived.
+func (c *Carrier) findArrived(src int, n uint64) *assembly {
+	if a := c.peers[src].batches[n]; a != nil && a.content != nil {
+		return a
 	}
+	return c.takeFromLane(src, n)
+}
+
+// awaitBatch returns batch n of src, which is valid until the next call for src.
+func (c *Carrier) awaitBatch(ctx context.Context, src int, n uint64) (*assembly, error) {
+	if c.shared != nil { // replayed batches must be compared even if the lanes never run dry
+		for range len(c.batchSub.C()) {
+			if err := c.receiveMessage(<-c.batchSub.C()); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if a := c.findArrived(src, n); a != nil {
+		return a, ctx.Err()
+	}
+	return c.awaitOnBus(ctx, src, n)
+}
+
+// awaitOnBus sends NAKs with exponential backoff until batch n of src arrives.
+func (c *Carrier) awaitOnBus(ctx context.Context, src int, n uint64) (*assembly, error) {
+	p := &c.peers[src]
 	p.nakTimeout = min(max(8*c.windowTime, minNakTimeout), maxFirstNakTimeout)
 	p.lastGone, p.firstGone = time.Time{}, time.Time{}
-	if c.cfg.Restarted && n == c.cfg.Resume {
+	if n == c.cfg.Resume { // src may have sent it before this process subscribed
 		c.sendNak(src, n)
 	} else {
 		p.lastNak = time.Now()
@@ -319,7 +345,7 @@ func (c *Carrier) awaitBatch(ctx context.Context, src int, n uint64) (*assembly,
 			if err := c.receiveMessage(m); err != nil {
 				return nil, err
 			}
-			if a := p.batches[n]; a != nil && a.content != nil {
+			if a := c.findArrived(src, n); a != nil {
 				return a, nil
 			}
 			if p.head > n+1 && p.nakEnd < n && time.Since(p.lastNak) > minNakTimeout/4 { // a later batch has arrived, so this one was lost
@@ -331,6 +357,9 @@ func (c *Carrier) awaitBatch(ctx context.Context, src int, n uint64) (*assembly,
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-timer.C:
+			if a := c.findArrived(src, n); a != nil { // the wake-up was lost
+				return a, nil
+			}
 			if !p.lastGone.IsZero() && time.Since(p.firstGone) > c.cfg.GoneTimeout && time.Since(p.lastGone) < 2*maxNakTimeout {
 				return nil, &GapError{Src: src, From: n, To: max(n, p.head), Waited: c.cfg.GoneTimeout, Gone: true}
 			}
@@ -354,8 +383,10 @@ func (c *Carrier) sendNak(src int, n uint64) {
 	} else if c.cfg.Restarted {
 		p.nakEnd = n + nakRange - 1
 	}
-	h := header{kind: kindNak, src: uint16(c.cfg.Self), dst: uint16(src), fragments: 1, key: c.cfg.Key, window: n, head: p.nakEnd}
-	c.stats.naks.Add(1)
+	h := c.newHeader(kindNak, src, n, p.nakEnd)
+	if n > 0 { // requesting the first batch is routine
+		c.stats.naks.Add(1)
+	}
 	if c.bus.Publish(NakSubject(c.cfg.Run, src), h.appendTo(nil)) != nil {
 		c.stats.unsent.Add(1)
 	}
@@ -378,6 +409,9 @@ func (c *Carrier) receiveMessage(m *nats.Msg) error {
 				p.firstGone = p.lastGone
 			}
 		}
+		return nil
+	}
+	if h.kind == kindWake {
 		return nil
 	}
 	if h.kind != kindBatch {
@@ -437,51 +471,6 @@ func (c *Carrier) Pressure() float64 {
 		n += c.retained[i].bytes
 	}
 	return float64(n) / float64(c.cfg.Retain)
-}
-
-// serveNaks retransmits batches. It has its own goroutine, so that peers are
-// served while the engine computes or waits for a grant.
-func (c *Carrier) serveNaks() {
-	defer c.done.Done()
-	var buf []byte
-	for {
-		select {
-		case <-c.stop:
-			return
-		case m, ok := <-c.nakSub.C():
-			if !ok {
-				return
-			}
-			h, _, err := parseHeader(m.Data, c.cfg.Key, c.cfg.Procs)
-			if err != nil || h.kind != kindNak || int(h.dst) != c.cfg.Self || int(h.src) == c.cfg.Self {
-				c.stats.refused.Add(1)
-				continue
-			}
-			buf = c.retransmitBatches(buf, &h)
-		}
-	}
-}
-
-func (c *Carrier) retransmitBatches(buf []byte, h *header) []byte {
-	dst, bytes := int(h.src), 0
-	for n := h.window; n <= h.head && n < h.window+nakRange && bytes < nakBytes; n++ {
-		c.mu.Lock()
-		r := &c.retained[dst]
-		b, hash, ok := r.findBatch(n)
-		head, base, some := c.head, r.base, len(r.batches) > 0
-		c.mu.Unlock()
-		if !ok {
-			if some && n < base && n == h.window {
-				g := header{kind: kindGone, src: uint16(c.cfg.Self), dst: h.src, fragments: 1, key: c.cfg.Key, window: n, head: head}
-				_ = c.bus.Publish(BatchSubject(c.cfg.Run, dst), g.appendTo(nil))
-			}
-			return buf
-		}
-		c.stats.resent.Add(1)
-		bytes += len(b)
-		buf = c.publishBatch(buf, dst, n, head, b, hash)
-	}
-	return buf
 }
 
 var _ actors.Carrier = (*Carrier)(nil)

@@ -111,17 +111,19 @@ func TestDigestOverBadBus(t *testing.T) {
 func TestReplayFromZero(t *testing.T) {
 	for _, viaHub := range []bool{false, true} {
 		for lost := range 2 {
-			replay(t, viaHub, lost)
+			replay(t, viaHub, lost, "")
+			replay(t, viaHub, lost, t.TempDir())
 		}
 	}
 }
 
-func replay(t *testing.T, viaHub bool, lost int) {
+func replay(t *testing.T, viaHub bool, lost int, lanes string) {
 	s := testSpec(6)
 	want, _ := actortest.New(s).Oracle()
 	net := newMemNet(1)
 	mode := func(c *Config) { c.Hub = viaHub }
 	a, b := join(t, net, s, 1-lost, 2, mode), join(t, net, s, lost, 2, mode)
+	shareMemory(t, lanes, a, b)
 	ctx, kill := context.WithCancel(context.Background())
 	b.e.Observe = func(_ clock.Time, n uint64) {
 		if n == 80 {
@@ -135,6 +137,7 @@ func replay(t *testing.T, viaHub bool, lost int) {
 	}
 	b.c.Close()
 	again := join(t, net, s, lost, 2, func(c *Config) { c.Restarted, c.Hub = true, viaHub })
+	shareMemory(t, lanes, again)
 	if _, err := again.e.Run(context.Background()); err != nil {
 		t.Fatal(err)
 	}
@@ -152,9 +155,15 @@ func replay(t *testing.T, viaHub bool, lost int) {
 }
 
 func TestDivergenceIsSeen(t *testing.T) {
+	diverge(t, "")
+	diverge(t, t.TempDir())
+}
+
+func diverge(t *testing.T, lanes string) {
 	s := testSpec(7)
 	net := newMemNet(1)
 	a, b := join(t, net, s, 0, 2, nil), join(t, net, s, 1, 2, nil)
+	shareMemory(t, lanes, a, b)
 	ctx, kill := context.WithCancel(context.Background())
 	b.e.Observe = func(_ clock.Time, n uint64) {
 		if n == 60 {
@@ -167,6 +176,7 @@ func TestDivergenceIsSeen(t *testing.T) {
 	b.c.Close()
 	s.Burst = 1 // a different model produces different batches
 	again := join(t, net, s, 1, 2, func(c *Config) { c.Restarted = true })
+	shareMemory(t, lanes, again)
 	ctx2, stop := context.WithCancel(context.Background())
 	go again.e.Run(ctx2)
 	var d *DivergedError
@@ -280,5 +290,38 @@ func TestRetentionSpillsAndDrops(t *testing.T) {
 	full := retention{limit: 100}
 	if err := full.add(0, make([]byte, 101), Hash{}); err == nil {
 		t.Error("exceeding the memory limit without a spill directory succeeded")
+	}
+}
+
+func TestRetentionReusesMemory(t *testing.T) {
+	r, batch, n := retention{limit: 64 << 20}, make([]byte, 10_000), uint64(0)
+	checkpoint := func() {
+		for range 200 {
+			batch[0] = byte(n)
+			if err := r.add(n, batch, HashOf(batch)); err != nil {
+				t.Fatal(err)
+			}
+			n++
+		}
+		r.releaseThrough(n - 50)
+	}
+	for range 10 {
+		checkpoint()
+	}
+	held, hash, _ := r.findBatch(n - 1)
+	if allocs := testing.AllocsPerRun(1, func() {
+		for range 20 {
+			checkpoint()
+		}
+	}); allocs > 0 {
+		t.Errorf("%v allocations in the steady state", allocs)
+	}
+	if HashOf(held) != hash {
+		t.Error("a batch was overwritten during its retransmission")
+	}
+	for k := n - 49; k < n; k++ {
+		if b, h, ok := r.findBatch(k); !ok || HashOf(b) != h {
+			t.Fatalf("batch %d was overwritten", k)
+		}
 	}
 }

@@ -125,3 +125,12 @@ func BenchmarkEncode(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(max(n, 1)), "ns/frame")
 }
+
+func TestTruncatedBatchIsRefused(t *testing.T) {
+	b := randomContent(7).Encode(nil)
+	for n := range b {
+		if _, err := new(reader).decodeBatch(b[:n]); err == nil {
+			t.Fatalf("%d of %d bytes were accepted", n, len(b))
+		}
+	}
+}

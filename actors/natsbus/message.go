@@ -9,7 +9,7 @@ import (
 // A message is a 64-byte header followed by a fragment of a batch. The header
 // is little-endian, with these offsets:
 //
-//	 0  magic "REB1"      16  run key
+//	 0  magic "REB2"      16  run key
 //	 4  kind              24  window
 //	 6  source            32  head
 //	 8  destination       40  size of the batch
@@ -21,11 +21,11 @@ import (
 // requests the batches from window through head.
 const (
 	headerLen = 64
-	magic     = 0x31424552
+	magic     = 0x32424552
 	// FragmentSize is the largest content of one message. It is well below the
 	// default limit of 1 MiB, at a size where NATS has its best throughput.
 	FragmentSize = 256 << 10
-	// MaxContent is the size limit of a batch, about two million frames.
+	// MaxContent is the size limit of a batch, over a million frames.
 	MaxContent      = 32 << 20
 	minFragmentSize = 1024
 )
@@ -35,6 +35,7 @@ const (
 	kindBatch = 1
 	kindNak   = 2
 	kindGone  = 3 // response to a NAK for a released batch
+	kindWake  = 4 // a batch is waiting in shared memory
 )
 
 type header struct {
@@ -47,10 +48,15 @@ type header struct {
 	hash                Hash
 }
 
+// newHeader returns the header of an unfragmented message from this process.
+func (c *Carrier) newHeader(kind uint8, dst int, window, head uint64) header {
+	return header{kind: kind, src: uint16(c.cfg.Self), dst: uint16(dst), fragments: 1, key: c.cfg.Key, window: window, head: head}
+}
+
 func (h *header) appendTo(b []byte) []byte {
 	var x [headerLen]byte
 	le := binary.LittleEndian
-	le.PutUint32(x[0:], magic)
+	binary.NativeEndian.PutUint32(x[0:], magic) // the encoding of frames depends on the byte order
 	x[4] = h.kind
 	le.PutUint16(x[6:], h.src)
 	le.PutUint16(x[8:], h.dst)
@@ -75,7 +81,7 @@ func parseHeader(b []byte, run uint64, peers int) (h header, body []byte, err er
 		return h, nil, fmt.Errorf("%w: %d bytes", errHeader, len(b))
 	}
 	le := binary.LittleEndian
-	if le.Uint32(b) != magic || b[5] != 0 || le.Uint16(b[14:]) != 0 || le.Uint32(b[44:]) != 0 {
+	if binary.NativeEndian.Uint32(b) != magic || b[5] != 0 || le.Uint16(b[14:]) != 0 || le.Uint32(b[44:]) != 0 {
 		return h, nil, fmt.Errorf("%w: not a batch of this version", errHeader)
 	}
 	h = header{
@@ -86,7 +92,7 @@ func parseHeader(b []byte, run uint64, peers int) (h header, body []byte, err er
 	switch {
 	case h.key != run:
 		return h, nil, errRun
-	case h.kind < kindBatch || h.kind > kindGone || int(h.src) >= peers || int(h.dst) >= peers:
+	case h.kind < kindBatch || h.kind > kindWake || int(h.src) >= peers || int(h.dst) >= peers:
 		return h, nil, fmt.Errorf("%w: kind %d from %d to %d of %d", errHeader, h.kind, h.src, h.dst, peers)
 	case h.fragments == 0 || h.fragment >= h.fragments || h.total > MaxContent || uint32(h.fragments) > h.total/minFragmentSize+1:
 		return h, nil, fmt.Errorf("%w: fragment %d of %d, %d bytes", errHeader, h.fragment, h.fragments, h.total)

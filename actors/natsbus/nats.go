@@ -18,6 +18,9 @@ type Dialer struct {
 	// Wait limits the attempts at the first connection. Reconnects are
 	// unlimited.
 	Wait time.Duration
+	// Unbuffered makes Publish write to the socket itself. Otherwise a message
+	// can stay in the client until the caller blocks (docs/adr/0017).
+	Unbuffered bool
 	// OnEvent, if set, is called for disconnects, reconnects and asynchronous
 	// errors.
 	OnEvent func(what string, err error)
@@ -50,6 +53,9 @@ func (d Dialer) Dial() (*Conn, error) {
 			}
 			onEvent("error", err)
 		}),
+	}
+	if d.Unbuffered {
+		opts = append(opts, nats.WriteBufferSize(1))
 	}
 	if d.Seed != "" {
 		o, err := nats.NkeyOptionFromSeed(d.Seed)

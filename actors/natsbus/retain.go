@@ -3,6 +3,9 @@ package natsbus
 import (
 	"fmt"
 	"os"
+	"slices"
+
+	"github.com/rocemu/rocemu/actors/mem"
 )
 
 // retention keeps the batches sent to one destination until a checkpoint
@@ -11,8 +14,9 @@ import (
 type retention struct {
 	base    uint64 // window of batches[0]
 	batches []retainedBatch
-	chunk   []byte
-	bytes   int // in memory
+	chunks  []chunk  // hold batches[spilled:], oldest first
+	free    [][]byte // empty chunks; fresh memory costs more than encoding a batch
+	bytes   int      // in memory
 	limit   int
 	dir     string
 	file    *os.File
@@ -27,7 +31,47 @@ type retainedBatch struct {
 	hash   Hash
 }
 
-const chunkBytes = 256 << 10
+// A chunk holds consecutive batches.
+type chunk struct {
+	data []byte
+	last uint64 // number of its last batch
+}
+
+// New chunks grow with the retained bytes, between these sizes.
+const (
+	minChunkBytes = 64 << 10
+	maxChunkBytes = 8 << 20
+)
+
+// copyToChunk returns a copy of batch n.
+func (r *retention) copyToChunk(n uint64, content []byte) []byte {
+	if k := len(r.chunks) - 1; k < 0 || len(content) > cap(r.chunks[k].data)-len(r.chunks[k].data) {
+		r.chunks = append(r.chunks, chunk{data: r.allocChunk(len(content))})
+	}
+	k := &r.chunks[len(r.chunks)-1]
+	k.data, k.last = append(k.data, content...), n
+	return k.data[len(k.data)-len(content):]
+}
+
+// allocChunk returns an empty chunk with room for size bytes. It discards the free
+// chunks that are too small.
+func (r *retention) allocChunk(size int) []byte {
+	for len(r.free) > 0 {
+		data := r.free[0]
+		if r.free = slices.Delete(r.free, 0, 1); cap(data) >= size {
+			return data
+		}
+	}
+	return mem.MakeHuge(max(size, minChunkBytes, min(8*r.bytes, r.limit/8, maxChunkBytes)))[:0]
+}
+
+// recycleChunks frees the chunks whose batches are all released or spilled.
+func (r *retention) recycleChunks() {
+	for len(r.chunks) > 0 && r.chunks[0].last < r.base+uint64(r.spilled) {
+		r.free = append(r.free, r.chunks[0].data[:0])
+		r.chunks = slices.Delete(r.chunks, 0, 1)
+	}
+}
 
 // add appends a copy of batch n, which must directly follow the previous one.
 func (r *retention) add(n uint64, content []byte, h Hash) error {
@@ -37,12 +81,7 @@ func (r *retention) add(n uint64, content []byte, h Hash) error {
 	if n != r.base+uint64(len(r.batches)) {
 		return fmt.Errorf("natsbus: batch %d does not follow batch %d", n, r.base+uint64(len(r.batches))-1)
 	}
-	if len(content) > cap(r.chunk)-len(r.chunk) {
-		r.chunk = make([]byte, 0, max(chunkBytes, len(content)))
-	}
-	at := len(r.chunk)
-	r.chunk = append(r.chunk, content...)
-	r.batches = append(r.batches, retainedBatch{data: r.chunk[at:len(r.chunk):len(r.chunk)], size: uint32(len(content)), hash: h})
+	r.batches = append(r.batches, retainedBatch{data: r.copyToChunk(n, content), size: uint32(len(content)), hash: h})
 	r.bytes += len(content)
 	for r.bytes > r.limit && r.dir != "" {
 		if err := r.spillToFile(); err != nil {
@@ -76,20 +115,21 @@ func (r *retention) spillToFile() error {
 		k.data = nil
 		r.spilled = i + 1
 	}
+	r.recycleChunks()
 	if _, err := r.file.WriteAt(buf, first); err != nil {
 		return fmt.Errorf("natsbus: retained batches: %w", err)
 	}
 	return nil
 }
 
-// findBatch returns batch n if it is retained.
+// findBatch returns a copy of batch n if it is retained.
 func (r *retention) findBatch(n uint64) (b []byte, h Hash, ok bool) {
 	if n < r.base || n >= r.base+uint64(len(r.batches)) {
 		return nil, Hash{}, false
 	}
 	k := &r.batches[n-r.base]
 	if int(n-r.base) >= r.spilled {
-		return k.data, k.hash, true
+		return slices.Clone(k.data), k.hash, true
 	}
 	b = make([]byte, k.size)
 	if _, err := r.file.ReadAt(b, k.offset); err != nil {
@@ -107,9 +147,10 @@ func (r *retention) releaseThrough(n uint64) {
 	for i := range k {
 		r.bytes -= len(r.batches[i].data)
 	}
-	r.batches = append([]retainedBatch(nil), r.batches[k:]...)
+	r.batches = slices.Delete(r.batches, 0, k)
 	r.base += uint64(k)
 	r.spilled = max(0, r.spilled-k)
+	r.recycleChunks()
 	if r.spilled == 0 {
 		r.end = 0
 	}

@@ -35,21 +35,22 @@ func (e *GapError) Error() string {
 }
 
 type counters struct {
-	windows, sent, resent, naks, repeated, refused, dropped, unsent, bytesOut, bytesIn atomic.Uint64
-	wait                                                                               atomic.Int64
+	windows, sent, shared, resent, naks, repeated, refused, dropped, unsent, bytesOut, bytesIn atomic.Uint64
+	wait                                                                                       atomic.Int64
 }
 
-// Stats are a carrier's counters.
+// Stats are a carrier's counters. Shared counts the sent batches that went through
+// shared memory.
 type Stats struct {
-	Windows, Sent, Resent, Naks, Repeated, Refused, Dropped, Unsent, BytesOut, BytesIn uint64
-	Wait                                                                               time.Duration
+	Windows, Sent, Shared, Resent, Naks, Repeated, Refused, Dropped, Unsent, BytesOut, BytesIn uint64
+	Wait                                                                                       time.Duration
 }
 
 // Stats returns the current counters.
 func (c *Carrier) Stats() Stats {
 	s := &c.stats
 	return Stats{
-		s.windows.Load(), s.sent.Load(), s.resent.Load(), s.naks.Load(), s.repeated.Load(), s.refused.Load(), s.dropped.Load(),
+		s.windows.Load(), s.sent.Load(), s.shared.Load(), s.resent.Load(), s.naks.Load(), s.repeated.Load(), s.refused.Load(), s.dropped.Load(),
 		s.unsent.Load(), s.bytesOut.Load(), s.bytesIn.Load(), time.Duration(s.wait.Load()),
 	}
 }

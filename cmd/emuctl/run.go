@@ -19,6 +19,7 @@ import (
 type runFlags struct {
 	fileFlags
 	Processes   string   `flag:"processes" help:"spread the fabric over <N> emud processes, or per-device; does not affect the result"`
+	Transport   string   `flag:"transport" help:"pass frames between processes by <WAY>: memory (the default), or nats as between machines; does not affect the result"`
 	Interactive bool     `flag:"interactive" help:"accept commands from a second terminal (status, fault inject, set, stop); implied by until: stopped"`
 	Kill        *uint64  `flag:"kill" help:"kill -9 processes at random times drawn from <SEED>; needs --processes, does not affect the result"`
 	Workers     int      `flag:"workers" help:"use <N> worker threads; 0 uses as many as speed the run up. Does not affect the result"`
@@ -159,7 +160,7 @@ func (f *runFlags) classifyError(err error) error {
 // runOnLocalCluster runs the fabric under a coordinator that accepts commands.
 func (a *app) runOnLocalCluster(ctx context.Context, l *loadedFabric, f *runFlags) (*result.Result, detailWriter, error) {
 	options := launch.Options{
-		Processes: f.Processes, Workers: f.Workers, Interactive: f.Interactive, KillSeed: f.Kill,
+		Processes: f.Processes, NATSOnly: f.Transport == "nats", Workers: f.Workers, Interactive: f.Interactive, KillSeed: f.Kill,
 		AddedFaults: len(l.drawn), Observe: a.observeOptions(l, f), Notify: a.printNotice,
 	}
 	if a.errTTY {
@@ -178,8 +179,8 @@ func (a *app) runOnLocalCluster(ctx context.Context, l *loadedFabric, f *runFlag
 	}
 	a.warnAboutSplits(outcome)
 	if cost := outcome.Cost; f.Processes != "" && !a.json {
-		fmt.Fprintf(a.err, "%d processes: %d windows, %.0f/s; compute %.2f s, waiting %.2f s, %.0f bytes per window, %d batches resent, %d moves\n",
-			outcome.Result.Engine.Processes, cost.Windows, cost.WindowsPerS, cost.ComputeS, cost.WaitS, cost.BytesPerWindow, cost.Resent, cost.Moves)
+		fmt.Fprintf(a.err, "%d processes: %d windows, %.0f/s; compute %.2f s, waiting %.2f s, %.0f bytes per window, %d batches through memory, %d batches resent, %d moves\n",
+			outcome.Result.Engine.Processes, cost.Windows, cost.WindowsPerS, cost.ComputeS, cost.WaitS, cost.BytesPerWindow, cost.Shared, cost.Resent, cost.Moves)
 	}
 	if len(outcome.Plan.Faults) > len(l.plan.Faults) { // injected faults change the result's shape
 		l.expect, err = sim.Expectations(outcome.Plan)
@@ -191,6 +192,12 @@ func (a *app) runOnLocalCluster(ctx context.Context, l *loadedFabric, f *runFlag
 func (a *app) checkRunFlags(ctx context.Context, f *runFlags) error {
 	if f.Workers < 0 {
 		return fmt.Errorf("--workers %d: must be 0 or more", f.Workers)
+	}
+	if f.Transport != "" && f.Transport != "memory" && f.Transport != "nats" {
+		return fmt.Errorf("--transport %q: must be memory or nats", f.Transport)
+	}
+	if f.Transport != "" && f.Processes == "" {
+		return errors.New("--transport needs --processes N")
 	}
 	if _, err := parseSaveAt(f.SaveAt, nil); err != nil {
 		return err

@@ -27,7 +27,7 @@ type options struct {
 	logJSON                      bool
 	health                       string
 	creds, ca, cert, key         string
-	shared                       string
+	shared, sharedMemory         string
 	silence, giveUp              time.Duration
 	fastFailover                 bool
 	config                       string
@@ -64,6 +64,7 @@ func (o *options) bindFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.build, "build", "", "label of this build in emuctl nodes (default: a hash of the executable)")
 	fs.IntVar(&o.retain, "retain-bytes", 256<<20, "memory for sent batches before they spill to --data")
 	fs.StringVar(&o.shared, "shared", "", "directory that all members can access, for checkpoints and results (default: the NATS object store)")
+	fs.StringVar(&o.sharedMemory, "shared-memory", "", "directory on a tmpfs through which this user's members on this machine pass frames, as in /dev/shm/emud (default: NATS only)")
 	fs.IntVar(&o.replicas, "object-replicas", 1, "number of replicas of the NATS object store")
 	fs.DurationVar(&o.connectWait, "connect-wait", 30*time.Second, "how long to wait for NATS at startup")
 	fs.IntVar(&o.limits.Running, "max-runs", 4, "number of runs that execute at the same time")

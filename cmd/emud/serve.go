@@ -57,7 +57,7 @@ func (o *options) nodeConfig(log hclog.Logger) (coord.Config, error) {
 		Name: o.name, Data: o.data, Coordinator: o.coordinator || o.coordinatorOnly, NoSlots: o.coordinatorOnly, Expect: o.expect, RaftAddr: o.raftListen, RaftName: o.raftName,
 		Devices: o.devices, Workers: o.workers, Cores: cmp.Or(o.cores, sim.UsableCores()),
 		Model: new(emu.Model), Log: log, GiveUp: o.giveUp, Silence: o.silence,
-		Build: o.build, Retain: o.retain, JetReplicas: o.replicas, Shared: o.shared, Limits: o.limits,
+		Build: o.build, Retain: o.retain, JetReplicas: o.replicas, Shared: o.shared, SharedMemory: o.sharedMemory, Limits: o.limits,
 		Dialer: natsbus.Dialer{URL: o.nats, Seed: o.creds, Wait: o.connectWait},
 	}
 	if o.fastFailover {

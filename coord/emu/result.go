@@ -24,6 +24,7 @@ type Cost struct {
 	ComputeS       float64 `json:"compute_s"` // longest time that a slot spent computing
 	WaitS          float64 `json:"wait_s"`    // shortest time that a slot spent waiting
 	BytesPerWindow float64 `json:"bytes_per_window"`
+	Shared         uint64  `json:"shared_batches"` // passed through shared memory
 	Resent         uint64  `json:"resent_batches"`
 	Moves          int     `json:"moves"`
 }
@@ -158,6 +159,7 @@ func sumCosts(run *ledger.Run) (result.Engine, Cost) {
 		if i == 0 || wait < c.WaitS {
 			c.WaitS = wait
 		}
+		c.Shared += d.Cost.Shared
 		c.Resent += d.Cost.Resent
 		bytes += d.Cost.BytesOut
 	}

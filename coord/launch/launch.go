@@ -43,6 +43,7 @@ const (
 type Options struct {
 	Processes   string // a number or "per-device"; empty runs the fabric in this process
 	Workers     int    // threads per process; 0 chooses automatically
+	NATSOnly    bool   // do not pass frames through shared memory
 	Interactive bool   // keep grants short, so that commands take effect promptly
 	// AddedFaults is the number of faults at the end of the plan that its fabric
 	// file lacks. They are injected before the run starts.
@@ -116,7 +117,7 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (*remote.Outcome, error) 
 }
 
 func (o *Options) clusterOptions(p *plan.Plan, model *emu.Model) (coord.LocalOptions, error) {
-	local := coord.LocalOptions{Model: model, Workers: o.Workers}
+	local := coord.LocalOptions{Model: model, Workers: o.Workers, SharedMemory: !o.NATSOnly}
 	local.Lost = func(name string, err error) {
 		o.Notify("process %s is lost (%v); its devices are being restarted", name, err)
 	}

@@ -157,6 +157,7 @@ type Cost struct {
 	RSS      int64  `json:"rss"`    // peak memory of the process in bytes
 	BytesOut uint64 `json:"bytes_out"`
 	Workers  int    `json:"workers"`
+	Shared   uint64 `json:"shared,omitempty"` // batches sent through shared memory
 	Resent   uint64 `json:"resent"`
 	Naks     uint64 `json:"naks"`
 }

@@ -35,6 +35,7 @@ type Progress struct {
 	WaitNS   int64  `json:"wait_ns"`
 	WallNS   int64  `json:"wall_ns"`
 	BytesOut uint64 `json:"bytes_out"`
+	Shared   uint64 `json:"shared,omitempty"`
 	Naks     uint64 `json:"naks"`
 	Resent   uint64 `json:"resent"`
 	Repeated uint64 `json:"repeated"`
@@ -122,7 +123,7 @@ func (r *Runner) Progress() Progress {
 	if c := r.carrier.Load(); c != nil {
 		s := c.Stats()
 		p.WaitNS, p.BytesOut, p.Pressure = int64(s.Wait), s.BytesOut, c.Pressure()
-		p.Naks, p.Resent, p.Repeated, p.Refused = s.Naks, s.Resent, s.Repeated, s.Refused
+		p.Shared, p.Naks, p.Resent, p.Repeated, p.Refused = s.Shared, s.Naks, s.Resent, s.Repeated, s.Refused
 	}
 	return p
 }
@@ -133,6 +134,6 @@ func (r *Runner) measureCost() ledger.Cost {
 	p, usage := r.Progress(), r.host.Usage()
 	return ledger.Cost{
 		WallNS: p.WallNS, WaitNS: p.WaitNS, CPUNS: usage.CPU - r.meter.startCPU, RSS: usage.RSS,
-		BytesOut: p.BytesOut, Resent: p.Resent, Naks: p.Naks, Workers: r.fabric.Engine().Workers(),
+		BytesOut: p.BytesOut, Shared: p.Shared, Resent: p.Resent, Naks: p.Naks, Workers: r.fabric.Engine().Workers(),
 	}
 }

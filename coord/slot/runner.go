@@ -19,7 +19,8 @@ import (
 	"github.com/rocemu/rocemu/coord/ledger"
 )
 
-// Host connects a runner to its process. All fields but Retain are required.
+// Host connects a runner to its process. All fields but Retain and SharedMemory
+// are required.
 type Host struct {
 	ModelVersion string
 	Replica      *ledger.Replica
@@ -30,6 +31,8 @@ type Host struct {
 	GiveUp time.Duration // how long to wait for a missing batch or blob
 	Retain int           // bytes of sent batches to keep in memory
 	Dir    string        // directory for the batches beyond Retain
+
+	SharedMemory string // directory for [natsbus.Carrier.ShareMemory]
 
 	// NewFabric builds the devices of one slot of a run.
 	NewFabric func(run *ledger.Run, index int) (Fabric, error)
@@ -167,6 +170,7 @@ func (r *Runner) run(ctx context.Context) (err error) {
 	r.carrier.Store(carrier)
 	if len(r.initial.Slots) > 1 {
 		e.Carrier = carrier
+		r.shareMemory(carrier)
 	}
 	r.installHooks(ctx, e)
 	if err := r.startPrograms(ctx); err != nil {
@@ -207,6 +211,14 @@ func (r *Runner) newCarrier(firstExchange uint64) (*natsbus.Carrier, error) {
 		Resume: firstExchange, Restarted: r.Incarnation > 1 || run.RestartPoint() != nil,
 		GiveUp: host.GiveUp, Dir: host.Dir, Retain: host.Retain,
 	})
+}
+
+func (r *Runner) shareMemory(carrier *natsbus.Carrier) {
+	if dir := r.host.SharedMemory; dir != "" {
+		if err := carrier.ShareMemory(dir); err != nil {
+			r.log.Warn("cannot use --shared-memory; all batches go through NATS", "err", err)
+		}
+	}
 }
 
 // installHooks makes the engine call the runner between windows, after the

@@ -198,7 +198,7 @@ var exempt = map[string][]string{
 }
 
 func isModel(dir string) bool {
-	if below(dir, "actors/natsbus") {
+	if below(dir, "actors/natsbus") || below(dir, "actors/lane") {
 		return false
 	}
 	for _, m := range model {

@@ -296,14 +296,16 @@ func (w *writer) writeUI() {
 func (w *writer) writeGroup(g *group) {
 	w.writef(`  %[1]s:
     <<: *emud
-    command: ["--name", "%[1]s", "--data", "/data/%[1]s", "--devices", "%[2]s", "--cores", "1"]
+    command: ["--name", "%[1]s", "--data", "/data/%[1]s", "--devices", "%[2]s", "--cores", "1", "--shared-memory", "/lanes"]
     environment: {<<: *env}
-    volumes: ["%[3]s:/keys:ro", "data:/data"]
+    volumes: ["%[3]s:/keys:ro", "data:/data", "lanes:/lanes"]
 %[4]s`, serviceName(g.name), strings.Join(g.devices, ","), w.keysVolume(), w.dependsOn(true))
 }
 
 func (w *writer) writeVolumes() {
 	w.writef("volumes:\n  data: {}\n")
+	w.writef(`  lanes: {driver_opts: {type: tmpfs, device: tmpfs, o: "size=256m,mode=0700,uid=65532,gid=65532,noexec"}}  # frames between containers
+`)
 	if w.host == 0 && w.options.Observe != "" {
 		w.writef("  prometheus: {}\n  grafana: {}\n")
 	}

@@ -1,0 +1,9 @@
+package mem
+
+// MakeHuge returns n zero bytes and requests huge pages for them, which makes
+// filling a large buffer several times cheaper.
+func MakeHuge(n int) []byte {
+	b := make([]byte, n)
+	adviseHugePages(b)
+	return b
+}
