@@ -376,6 +376,9 @@ func (c *Carrier) awaitOnBus(ctx context.Context, src int, n uint64) (*assembly,
 // sendNak sends a NAK for windows from n on.
 func (c *Carrier) sendNak(src int, n uint64) {
 	p := &c.peers[src]
+	if n > 0 || !p.lastNak.IsZero() { // one request for the first batch is routine
+		c.stats.naks.Add(1)
+	}
 	p.lastNak = time.Now()
 	p.nakEnd = n
 	if p.head > n {
@@ -384,9 +387,6 @@ func (c *Carrier) sendNak(src int, n uint64) {
 		p.nakEnd = n + nakRange - 1
 	}
 	h := c.newHeader(kindNak, src, n, p.nakEnd)
-	if n > 0 { // requesting the first batch is routine
-		c.stats.naks.Add(1)
-	}
 	if c.bus.Publish(NakSubject(c.cfg.Run, src), h.appendTo(nil)) != nil {
 		c.stats.unsent.Add(1)
 	}

@@ -134,57 +134,57 @@ services:
     depends_on: {coord1: {condition: service_healthy}}
   core1:
     <<: *emud
-    command: ["--name", "core1", "--data", "/data/core1", "--devices", "core1", "--cores", "1"]
+    command: ["--name", "core1", "--data", "/data/core1", "--devices", "core1", "--cores", "1", "--shared-memory", "/lanes"]
     environment: {<<: *env}
-    volumes: ["keys:/keys:ro", "data:/data"]
+    volumes: ["keys:/keys:ro", "data:/data", "lanes:/lanes"]
     depends_on: {init: {condition: service_completed_successfully}, nats: {condition: service_started}}
   spine1:
     <<: *emud
-    command: ["--name", "spine1", "--data", "/data/spine1", "--devices", "spine1", "--cores", "1"]
+    command: ["--name", "spine1", "--data", "/data/spine1", "--devices", "spine1", "--cores", "1", "--shared-memory", "/lanes"]
     environment: {<<: *env}
-    volumes: ["keys:/keys:ro", "data:/data"]
+    volumes: ["keys:/keys:ro", "data:/data", "lanes:/lanes"]
     depends_on: {init: {condition: service_completed_successfully}, nats: {condition: service_started}}
   spine2:
     <<: *emud
-    command: ["--name", "spine2", "--data", "/data/spine2", "--devices", "spine2", "--cores", "1"]
+    command: ["--name", "spine2", "--data", "/data/spine2", "--devices", "spine2", "--cores", "1", "--shared-memory", "/lanes"]
     environment: {<<: *env}
-    volumes: ["keys:/keys:ro", "data:/data"]
+    volumes: ["keys:/keys:ro", "data:/data", "lanes:/lanes"]
     depends_on: {init: {condition: service_completed_successfully}, nats: {condition: service_started}}
   leaf1:
     <<: *emud
-    command: ["--name", "leaf1", "--data", "/data/leaf1", "--devices", "leaf1", "--cores", "1"]
+    command: ["--name", "leaf1", "--data", "/data/leaf1", "--devices", "leaf1", "--cores", "1", "--shared-memory", "/lanes"]
     environment: {<<: *env}
-    volumes: ["keys:/keys:ro", "data:/data"]
+    volumes: ["keys:/keys:ro", "data:/data", "lanes:/lanes"]
     depends_on: {init: {condition: service_completed_successfully}, nats: {condition: service_started}}
   leaf2:
     <<: *emud
-    command: ["--name", "leaf2", "--data", "/data/leaf2", "--devices", "leaf2", "--cores", "1"]
+    command: ["--name", "leaf2", "--data", "/data/leaf2", "--devices", "leaf2", "--cores", "1", "--shared-memory", "/lanes"]
     environment: {<<: *env}
-    volumes: ["keys:/keys:ro", "data:/data"]
+    volumes: ["keys:/keys:ro", "data:/data", "lanes:/lanes"]
     depends_on: {init: {condition: service_completed_successfully}, nats: {condition: service_started}}
   rnic1:
     <<: *emud
-    command: ["--name", "rnic1", "--data", "/data/rnic1", "--devices", "rnic1", "--cores", "1"]
+    command: ["--name", "rnic1", "--data", "/data/rnic1", "--devices", "rnic1", "--cores", "1", "--shared-memory", "/lanes"]
     environment: {<<: *env}
-    volumes: ["keys:/keys:ro", "data:/data"]
+    volumes: ["keys:/keys:ro", "data:/data", "lanes:/lanes"]
     depends_on: {init: {condition: service_completed_successfully}, nats: {condition: service_started}}
   rnic2:
     <<: *emud
-    command: ["--name", "rnic2", "--data", "/data/rnic2", "--devices", "rnic2", "--cores", "1"]
+    command: ["--name", "rnic2", "--data", "/data/rnic2", "--devices", "rnic2", "--cores", "1", "--shared-memory", "/lanes"]
     environment: {<<: *env}
-    volumes: ["keys:/keys:ro", "data:/data"]
+    volumes: ["keys:/keys:ro", "data:/data", "lanes:/lanes"]
     depends_on: {init: {condition: service_completed_successfully}, nats: {condition: service_started}}
   rnic3:
     <<: *emud
-    command: ["--name", "rnic3", "--data", "/data/rnic3", "--devices", "rnic3", "--cores", "1"]
+    command: ["--name", "rnic3", "--data", "/data/rnic3", "--devices", "rnic3", "--cores", "1", "--shared-memory", "/lanes"]
     environment: {<<: *env}
-    volumes: ["keys:/keys:ro", "data:/data"]
+    volumes: ["keys:/keys:ro", "data:/data", "lanes:/lanes"]
     depends_on: {init: {condition: service_completed_successfully}, nats: {condition: service_started}}
   rnic4:
     <<: *emud
-    command: ["--name", "rnic4", "--data", "/data/rnic4", "--devices", "rnic4", "--cores", "1"]
+    command: ["--name", "rnic4", "--data", "/data/rnic4", "--devices", "rnic4", "--cores", "1", "--shared-memory", "/lanes"]
     environment: {<<: *env}
-    volumes: ["keys:/keys:ro", "data:/data"]
+    volumes: ["keys:/keys:ro", "data:/data", "lanes:/lanes"]
     depends_on: {init: {condition: service_completed_successfully}, nats: {condition: service_started}}
   observe:
     <<: *image
@@ -227,6 +227,7 @@ services:
     profiles: [observe]
 volumes:
   data: {}
+  lanes: {driver_opts: {type: tmpfs, device: tmpfs, o: "size=256m,mode=0700,uid=65532,gid=65532,noexec"}}  # frames between containers
   prometheus: {}
   grafana: {}
   keys: {}
