@@ -63,8 +63,8 @@ type channel struct {
 	dstPort       uint16
 	srcPort       uint16
 	dst           int32
-	key           uint64 // hash of the seed, sender name and port; breaks ties
-	latePublished uint64 // number of late frames ever published
+	wonAt         clock.Time // see Inbox.Claim; negative before the first win
+	latePublished uint64     // number of late frames ever published
 
 	// The sender's cache line.
 	tail          *chunk // nil if the channel holds no chunk
@@ -100,9 +100,9 @@ const lateBit = 1 << 63
 // isWork reports whether the arrival of f counts as work; see [Status].
 func isWork(f *wire.Frame) bool { return !f.IsPause() }
 
-func newChannel(key uint64, src, dst int32, srcPort, dstPort uint16) *channel {
+func newChannel(wonAt clock.Time, src, dst int32, srcPort, dstPort uint16) *channel {
 	return &channel{
-		key: key, src: src, dst: dst, srcPort: srcPort, dstPort: dstPort,
+		wonAt: wonAt, src: src, dst: dst, srcPort: srcPort, dstPort: dstPort,
 		firstArrival: clock.Never, firstWork: clock.Never, tailIndex: chunkFrames,
 	}
 }

@@ -162,7 +162,7 @@ func New(cfg Config, hosted []Actor, workers int) (*Engine, error) {
 		e.status[d].NextFault = clock.Never
 	}
 	e.prefetchers = findPrefetchers(hosted)
-	e.workers = newWorkers(max(1, workers), cfg.Seed, e.prefetchers != nil)
+	e.workers = newWorkers(max(1, workers), e.prefetchers != nil)
 	if workers > 1 {
 		e.pool = newPool(e, workers)
 	}
@@ -184,8 +184,8 @@ func (e *Engine) connectCables() error {
 			if e.actors[d] == nil && e.actors[c.Peer] == nil {
 				continue
 			}
-			key := clock.Mix(clock.HashString(e.cfg.Seed, e.cfg.Names[d]), uint64(p+1), 0x63)
-			ch := newChannel(key, int32(d), c.Peer, uint16(p+1), uint16(c.PeerPort))
+			rank := clock.Mix(clock.HashString(e.cfg.Seed, e.cfg.Names[d]), uint64(p+1), 0x63)
+			ch := newChannel(clock.Time(rank|1<<63), int32(d), c.Peer, uint16(p+1), uint16(c.PeerPort))
 			ch.remote = e.actors[c.Peer] == nil
 			e.ports[d].outChannels()[p] = ch
 			e.ports[c.Peer].inChannels()[c.PeerPort-1] = ch

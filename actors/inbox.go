@@ -8,8 +8,8 @@ import (
 )
 
 // An Inbox yields the frames that reach an actor during one call of Advance, in
-// order of arrival across all ports. Simultaneous arrivals have a pseudo-random
-// but reproducible order.
+// order of arrival across all ports. Simultaneous arrivals take turns; see
+// [Inbox.Claim].
 type Inbox struct {
 	channels []*channel // of the running actor, indexed by port number - 1
 	pending  []uint64   // its portTable.pending
@@ -18,6 +18,49 @@ type Inbox struct {
 	lateChunks []*chunk   // hold copies of the late frames of this window
 	chunks     *chunkPool // of the worker that owns the inbox
 	prefetch   bool       // see ShouldPrefetch
+
+	tiedAt clock.Time // arrival of the latest frame that was one of several
+	claims []claim    // indexed by the number of the claimed port
+}
+
+// A claim names the first frame that wanted a port at some time.
+type claim struct {
+	at     clock.Time
+	winner *channel
+}
+
+// Claim reports that the frame just taken, which arrived at now on port ingress,
+// wants to leave on port egress.
+//
+// The inbox acts as a least-recently-granted arbiter. Among simultaneous arrivals,
+// the port whose last win is oldest goes first. A port wins when its frame claims
+// an egress port ahead of a simultaneous frame from another port. The seed orders
+// the ports that have never won.
+func (in *Inbox) Claim(now clock.Time, ingress, egress int) {
+	if now == in.tiedAt {
+		in.claimTied(ingress, egress)
+	}
+}
+
+func (in *Inbox) claimTied(ingress, egress int) {
+	for len(in.claims) <= egress {
+		in.claims = append(in.claims, claim{at: clock.Never})
+	}
+	now, c, first := in.tiedAt, in.channels[ingress-1], &in.claims[egress]
+	switch {
+	case first.at != now || first.winner.dst != c.dst:
+		*first = claim{now, c}
+	case first.winner != c:
+		first.winner.wonAt = now
+		// Saturated keys put later frames among the ties, and the win affects their order.
+		later := len(in.ties)
+		for later > in.tiesTaken && in.ties[later-1].frame.At > now {
+			later--
+		}
+		if later < len(in.ties) {
+			sortTies(in.ties[later:])
+		}
+	}
 }
 
 // Next returns the arrival time of the next frame, or Never if no more frames
@@ -75,6 +118,7 @@ func (in *Inbox) takeTied() (*wire.Frame, int) {
 	if in.tiesTaken++; in.tiesTaken == len(in.ties) {
 		in.winner = in.afterTies
 	}
+	in.tiedAt = t.frame.At
 	in.findNext()
 	return t.frame, int(t.channel.dstPort)
 }

@@ -33,7 +33,6 @@ type merger struct {
 	ties      []tiedFrame
 	tiesTaken int    // ties[:tiesTaken] have been returned
 	afterTies uint64 // becomes the winner once the ties are drained
-	seed      uint64
 
 	treeBuffer []uint64 // backs losers, and the winners during buildTree
 }
@@ -171,8 +170,7 @@ func (m *merger) replayMatches(key, k uint64) {
 type tiedFrame struct {
 	frame   *wire.Frame
 	channel *channel
-	hash    uint64 // of the seed, the channel and the arrival time
-	ordinal int    // position in the order in which the tree yielded the frames
+	ordinal int // position in the order in which the tree yielded the frames
 }
 
 // maxInsertionSort is the number of ties up to which insertion sort is faster.
@@ -183,7 +181,7 @@ const maxInsertionSort = 13
 func (m *merger) collectTies(f *wire.Frame, c *cursor, key uint64) {
 	ties := m.ties[:0]
 	for {
-		t := tiedFrame{f, c.channel, clock.Mix(m.seed, c.channel.key, uint64(f.At)), len(ties)}
+		t := tiedFrame{f, c.channel, len(ties)}
 		i := len(ties)
 		ties = append(ties, t)
 		for ; i > 0 && i < maxInsertionSort && compareArrivals(&t, &ties[i-1]) < 0; i-- {
@@ -197,16 +195,19 @@ func (m *merger) collectTies(f *wire.Frame, c *cursor, key uint64) {
 		f, c = m.popWinner()
 	}
 	if len(ties) > maxInsertionSort {
-		slices.SortFunc(ties, func(a, b tiedFrame) int { return compareArrivals(&a, &b) })
+		sortTies(ties)
 	}
 	m.ties, m.tiesTaken = ties, 0
 	m.afterTies, m.winner = m.winner, noKey
 }
 
+func sortTies(ties []tiedFrame) {
+	slices.SortFunc(ties, func(a, b tiedFrame) int { return compareArrivals(&a, &b) })
+}
+
 // compareArrivals defines the order in which an actor sees frames. Earlier frames
-// come first. At equal times, channels are ordered by a hash that includes the
-// time, so that no port is favoured for long. Within a channel, late frames come
-// last, and otherwise the order of sending is kept.
+// come first. At equal times, channels take turns; see [Inbox.Claim]. Within a
+// channel, late frames come last, and otherwise the order of sending is kept.
 func compareArrivals(a, b *tiedFrame) int {
 	if a.frame.At != b.frame.At {
 		return cmp.Compare(a.frame.At, b.frame.At)
@@ -214,11 +215,8 @@ func compareArrivals(a, b *tiedFrame) int {
 	if a.channel == b.channel {
 		return cmp.Compare(a.ordinal, b.ordinal)
 	}
-	if a.hash != b.hash {
-		return cmp.Compare(a.hash, b.hash)
+	if a.channel.wonAt != b.channel.wonAt {
+		return cmp.Compare(a.channel.wonAt, b.channel.wonAt)
 	}
-	if a.channel.key == b.channel.key {
-		panic("actors: two channels have the same key")
-	}
-	return cmp.Compare(a.channel.key, b.channel.key)
+	return cmp.Compare(a.channel.dstPort, b.channel.dstPort)
 }

@@ -11,14 +11,13 @@ import (
 )
 
 // Over several windows, an inbox yields exactly the frames sent, sorted by
-// time, keyed hash, channel and ordinal, with late frames last.
+// time, last win, port and ordinal, with late frames last.
 func TestMergeEqualsSort(t *testing.T) {
 	type sent struct {
-		at        clock.Time
-		hash, key uint64
-		ord       uint64
-		port      int
-		id        uint64
+		at   clock.Time
+		ord  uint64
+		port int
+		id   uint64
 	}
 	peeked := 0
 	for seed := range int64(300) {
@@ -33,11 +32,13 @@ func TestMergeEqualsSort(t *testing.T) {
 			}
 			return clock.Time(rnd.Intn(span))
 		}
-		w := &newWorkers(1, uint64(seed), false)[0]
+		w := &newWorkers(1, false)[0]
 		in, k := &w.inbox, &newPortTables([][]Cable{make([]Cable, ports)})[0]
 		var want []sent
+		wonAt := map[int]clock.Time{}
 		for p := range ports {
-			c := newChannel(rnd.Uint64(), int32(p), 99, 1, uint16(p+1))
+			wonAt[p+1] = clock.Time(-1 - rnd.Intn(40))
+			c := newChannel(wonAt[p+1], int32(p), 99, 1, uint16(p+1))
 			k.inChannels()[p] = c
 			k.markPending(p + 1)
 			var ats []clock.Time
@@ -48,18 +49,25 @@ func TestMergeEqualsSort(t *testing.T) {
 			for i, at := range ats {
 				id := rnd.Uint64()
 				w.outbox.push(c, &wire.Frame{A: id}, at, 0)
-				want = append(want, sent{at, clock.Mix(in.seed, c.key, uint64(at)), c.key, uint64(i), p + 1, id})
+				want = append(want, sent{at, uint64(i), p + 1, id})
 			}
 			for i := range rnd.Intn(20) * rnd.Intn(2) {
 				f := wire.Frame{At: draw(), A: rnd.Uint64()}
 				w.outbox.pushLate(c, &f)
-				want = append(want, sent{f.At, clock.Mix(in.seed, c.key, uint64(f.At)), c.key, uint64(i) | 1<<63, p + 1, f.A})
+				want = append(want, sent{f.At, uint64(i) | 1<<63, p + 1, f.A})
 			}
 			c.publishFrames()
 		}
-		slices.SortFunc(want, func(a, b sent) int {
-			return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.hash, b.hash), cmp.Compare(a.key, b.key), cmp.Compare(a.ord, b.ord))
-		})
+		for rest := want; len(rest) > 0; {
+			slices.SortFunc(rest, func(a, b sent) int {
+				return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(wonAt[a.port], wonAt[b.port]), cmp.Compare(a.port, b.port), cmp.Compare(a.ord, b.ord))
+			})
+			for first := rest[0]; len(rest) > 0 && rest[0].at == first.at; rest = rest[1:] {
+				if rest[0].port != first.port {
+					wonAt[first.port] = first.at
+				}
+			}
+		}
 		n := 0
 		for _, end := range []clock.Time{clock.Time(span / 3), clock.Time(span / 2), clock.Time(span)} {
 			in.beginWindow(k, end)
@@ -69,6 +77,7 @@ func TestMergeEqualsSort(t *testing.T) {
 				at := in.Next()
 				ahead, _ := in.Peek()
 				f, port := in.Take()
+				in.Claim(at, port, 1)
 				if ahead != nil && ahead != f && ahead.At != f.At {
 					t.Fatalf("seed %d: Peek returned a frame at %v, Take one at %v", seed, ahead.At, at)
 				}

@@ -32,24 +32,25 @@ func (e *Engine) Resume(now clock.Time, n uint64, s Summary, windows int) {
 }
 
 // deviceTimes lists the times that the engine keeps for d, in snapshot order.
-func (e *Engine) deviceTimes(d int32) [8]*clock.Time {
+func (e *Engine) deviceTimes(d int32) [7]*clock.Time {
 	st := &e.status[d]
 	return [...]*clock.Time{
 		&e.nextEvent[d], &e.nextWork[d],
-		&st.Next, &st.NextWork, &st.NextFault, &st.LastWork, &st.LastProgress, &st.LastEvent,
+		&st.Next, &st.NextWork, &st.LastWork, &st.LastProgress, &st.LastEvent,
 	}
 }
 
 // SnapshotDevice serialises hosted device d: its status, its actor and the frames
-// in flight to it. Call it between steps or from Observe.
+// in flight to it. Call it between steps or from Observe. A [snap.Visitor] may
+// change the state only between steps.
 func (e *Engine) SnapshotDevice(d int32, w *snap.Writer) {
 	for _, t := range e.deviceTimes(d) {
-		w.Time(*t)
+		w.Instants(t)
 	}
 	st := &e.status[d]
+	w.Time(st.NextFault)
 	w.I64(st.Outstanding)
-	w.U64(st.Events)
-	w.U64(st.Hops)
+	snap.Words(w, snap.Position, &st.Events, &st.Hops)
 	e.actors[d].Snapshot(w)
 	channels := e.ports[d].inChannels()
 	w.Len(len(channels))
@@ -65,6 +66,7 @@ func (e *Engine) RestoreDevice(d int32, r *snap.Reader) error {
 		*t = r.Time()
 	}
 	st := &e.status[d]
+	st.NextFault = r.Time()
 	st.Outstanding = r.I64()
 	st.Events = r.U64()
 	st.Hops = r.U64()
@@ -85,10 +87,18 @@ func (e *Engine) RestoreDevice(d int32, r *snap.Reader) error {
 
 // snapshot writes the published frames that the receiver has not taken.
 func (c *channel) snapshot(w *snap.Writer) {
-	w.U64(c.popped)
+	popped := c.popped
+	if snap.Words(w, snap.Position, &popped); popped != c.popped {
+		n := popped - c.popped
+		c.popped, c.published, c.publishedCopy, c.pushed = popped, c.published+n, c.publishedCopy+n, c.pushed+n
+	}
+	w.Instants(&c.wonAt)
 	w.U64(c.latePublished)
 	w.Len(int(c.published - c.popped))
-	c.eachInOrder(0, w.Frame)
+	c.eachInOrder(0, func(f *wire.Frame) {
+		w.Frame(f)
+		c.lastArrival = max(c.lastArrival, f.At)
+	})
 	w.Len(len(c.late))
 	for i := range c.late {
 		w.U64(c.late[i].ordinal)
@@ -98,10 +108,10 @@ func (c *channel) snapshot(w *snap.Writer) {
 
 // restore replaces the contents of c, using w's chunks.
 func (c *channel) restore(r *snap.Reader, w *worker) error {
-	empty := newChannel(c.key, c.src, c.dst, c.srcPort, c.dstPort)
+	empty := newChannel(0, c.src, c.dst, c.srcPort, c.dstPort)
 	empty.remote = c.remote
 	*c = *empty
-	c.popped, c.latePublished = r.U64(), r.U64()
+	c.popped, c.wonAt, c.latePublished = r.U64(), r.Time(), r.U64()
 	c.pushed = c.popped
 	c.dirty = true // keeps c off w.dirty; it is published below
 	out := Outbox{worker: w}

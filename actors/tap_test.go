@@ -14,7 +14,7 @@ func TestTapBufferIsBounded(t *testing.T) {
 	c := newChannel(1, 0, 1, 1, 1)
 	x, second := &Tap{channel: c}, &Tap{channel: c}
 	x.next, c.tap, c.slowPublish = second, x, true
-	w := &newWorkers(1, 0, false)[0]
+	w := &newWorkers(1, false)[0]
 	at := clock.Time(0)
 	pass := func() { // the receiver takes the frame before the taps are read
 		w.outbox.push(c, &wire.Frame{}, at, 0)

@@ -14,14 +14,14 @@ type worker struct {
 	mailboxes []mailbox // indexed by rounds.group
 	actorsRun int       // calls of Advance since the last countActorsRun
 
-	_ [56]byte
+	_ [32]byte
 }
 
-func newWorkers(n int, seed uint64, prefetch bool) []worker {
+func newWorkers(n int, prefetch bool) []worker {
 	workers := make([]worker, n)
 	for i := range workers {
 		w := &workers[i]
-		w.inbox.chunks, w.inbox.seed, w.inbox.prefetch = &w.chunks, seed, prefetch
+		w.inbox.chunks, w.inbox.prefetch = &w.chunks, prefetch
 		w.outbox.worker = w
 	}
 	return workers

@@ -8,10 +8,10 @@ import (
 
 // A stream is the oracle's model of one direction of a cable.
 type stream struct {
-	key  uint64
-	dst  int
-	fifo []wire.Frame
-	late []wire.Frame
+	wonAt clock.Time
+	dst   int
+	fifo  []wire.Frame
+	late  []wire.Frame
 }
 
 // Oracle runs the fabric one event at a time until it is idle, and returns the
@@ -107,7 +107,7 @@ func newOracle(f *Fabric) *oracle {
 		o.in[d] = make([]*stream, len(c))
 		for p, x := range c {
 			key := clock.Mix(clock.HashString(f.Config.Seed, f.Config.Names[d]), uint64(p+1), 0x63)
-			o.out[d] = append(o.out[d], &stream{key: key, dst: int(x.Peer)})
+			o.out[d] = append(o.out[d], &stream{wonAt: clock.Time(key | 1<<63), dst: int(x.Peer)})
 		}
 	}
 	for d, c := range f.Config.Cables {
@@ -153,12 +153,19 @@ func (o *oracle) processInstant(d int, t clock.Time) {
 	for r.NextFault() == t {
 		r.OnFault(t)
 	}
+	claims := map[int][]int{}
 	for {
 		f, port, ok := o.takeArrival(d, t)
 		if !ok {
 			break
 		}
+		claims[claimedPort(&f)] = append(claims[claimedPort(&f)], port)
 		r.OnArrival(t, port, &f, emit)
+	}
+	for _, ports := range claims {
+		if ports[0] != ports[len(ports)-1] {
+			o.in[d][ports[0]-1].wonAt = t
+		}
 	}
 	for r.NextOwn() == t {
 		r.OnTimer(t, emit)
@@ -166,17 +173,16 @@ func (o *oracle) processInstant(d int, t clock.Time) {
 }
 
 // takeArrival removes the next frame that reaches relay d at time t. Streams
-// are ordered by a hash that includes t. Within a stream, frames keep the order
+// are ordered by the time of their last win. Within a stream, frames keep the order
 // of sending, with late frames last.
 func (o *oracle) takeArrival(d int, t clock.Time) (f wire.Frame, port int, ok bool) {
-	var best, bestKey uint64
+	var best clock.Time
 	for p, s := range o.in[d] {
 		if !s.hasArrival(t) {
 			continue
 		}
-		tie := clock.Mix(o.fabric.Config.Seed, s.key, uint64(t))
-		if !ok || tie < best || tie == best && s.key < bestKey {
-			best, bestKey, port, ok = tie, s.key, p+1, true
+		if !ok || s.wonAt < best {
+			best, port, ok = s.wonAt, p+1, true
 		}
 	}
 	if !ok {

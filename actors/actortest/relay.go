@@ -98,6 +98,9 @@ func (r *Relay) OnArrival(t clock.Time, port int, f *wire.Frame, emit Emit) {
 	}
 }
 
+// claimedPort returns the port for which f contends with simultaneous arrivals.
+func claimedPort(f *wire.Frame) int { return 1 + int(f.A%2) }
+
 // OnTimer handles the earliest timer, which sends a new token.
 func (r *Relay) OnTimer(t clock.Time, emit Emit) {
 	x := heap.Pop(&r.timers).(timer)
@@ -187,6 +190,7 @@ func (r *Relay) Advance(end clock.Time, in *actors.Inbox, out *actors.Outbox, st
 		case at < end && at <= ot:
 			f, port := in.Take()
 			own := *f
+			in.Claim(at, port, claimedPort(f))
 			r.OnArrival(at, port, &own, emit)
 		case ot < end:
 			r.OnTimer(ot, emit)

@@ -20,23 +20,23 @@ const MaxItems = 1 << 28
 var ErrShort = errors.New("snap: state is cut short")
 
 // A Writer appends values to B. The zero value is ready to use.
-type Writer struct{ B []byte }
+type Writer struct {
+	B []byte
+	// If Visitor is set, it receives all words that have a [Kind]. B then holds the
+	// rest of the state, which can be compared but not restored.
+	Visitor Visitor
+}
 
 // Each of these methods appends a value that the Reader method of the same name
 // decodes.
-func (w *Writer) U8(v uint8)        { w.B = append(w.B, v) }
-func (w *Writer) U16(v uint16)      { w.B = binary.LittleEndian.AppendUint16(w.B, v) }
-func (w *Writer) U32(v uint32)      { w.B = binary.LittleEndian.AppendUint32(w.B, v) }
-func (w *Writer) U64(v uint64)      { w.B = binary.LittleEndian.AppendUint64(w.B, v) }
-func (w *Writer) I64(v int64)       { w.U64(uint64(v)) }
-func (w *Writer) Time(v clock.Time) { w.U64(uint64(v)) }
-func (w *Writer) Len(n int)         { w.U32(uint32(n)) }
-func (w *Writer) String(s string)   { w.Len(len(s)); w.B = append(w.B, s...) }
-func (w *Writer) Bytes(b []byte)    { w.Len(len(b)); w.B = append(w.B, b...) }
-func (w *Writer) Frame(f *wire.Frame) {
-	b := (*[wire.FrameBytes]byte)(unsafe.Pointer(f))
-	w.B = append(w.B, b[:]...)
-}
+func (w *Writer) U8(v uint8)      { w.B = append(w.B, v) }
+func (w *Writer) U16(v uint16)    { w.B = binary.LittleEndian.AppendUint16(w.B, v) }
+func (w *Writer) U32(v uint32)    { w.B = binary.LittleEndian.AppendUint32(w.B, v) }
+func (w *Writer) U64(v uint64)    { w.B = binary.LittleEndian.AppendUint64(w.B, v) }
+func (w *Writer) I64(v int64)     { w.U64(uint64(v)) }
+func (w *Writer) Len(n int)       { w.U32(uint32(n)) }
+func (w *Writer) String(s string) { w.Len(len(s)); w.B = append(w.B, s...) }
+func (w *Writer) Bytes(b []byte)  { w.Len(len(b)); w.B = append(w.B, b...) }
 
 // Bool appends v as one byte.
 func (w *Writer) Bool(v bool) {

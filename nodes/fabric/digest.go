@@ -19,9 +19,9 @@ const (
 // drop, PFC frame and watchdog action.
 func (s *Switch) Chain() actors.Chain { return s.chain }
 
-// frameKey identifies a frame at a port, as the key of a chain event.
+// frameKey identifies a frame's QP at a port, as the key of a chain event.
 func frameKey(f *wire.Frame, p *portState) uint64 {
-	return uint64(f.PSN()) | uint64(f.DstQPN())<<24 | uint64(p.portNumber())<<48 | uint64(f.Kind)<<60
+	return uint64(f.DstQPN()) | uint64(p.portNumber())<<48 | uint64(f.Kind)<<60
 }
 
 // frameBody condenses a frame's other headers, for the outcome of a chain event.

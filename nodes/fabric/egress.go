@@ -67,7 +67,7 @@ func (s *Switch) transmitFrame(now clock.Time, p *portState, q int, f *wire.Fram
 	p.tx.add(f.Len)
 	s.hops++
 	s.lastWork = now
-	s.chain.Mix(now, frameKey(f, p)^1<<63, frameBody(f)^uint64(arrival))
+	s.chain.MixNumbered(now, uint64(f.PSN()), frameKey(f, p)^1<<63, frameBody(f)^uint64(arrival-now))
 	ttl := f.TTL - 1
 	if p.hasFaults {
 		f.At, f.TTL = arrival, ttl

@@ -58,6 +58,7 @@ func (s *Switch) decideEgress(now clock.Time, in *portState, f *wire.Frame) deci
 	} else {
 		return d
 	}
+	s.in.Claim(now, in.portNumber(), egress.portNumber())
 	return checkEgress(egress, f)
 }
 
@@ -101,7 +102,7 @@ func (s *Switch) forwardFrame(now clock.Time, in *portState, f *wire.Frame, d de
 	default:
 		queue.push(&s.chunks, f, c)
 		s.waits.addFrame(now, queue.waitRow, int(in.index))
-		s.chain.Mix(now, frameKey(f, in), frameBody(f)^uint64(egress.portNumber())<<40^uint64(q)<<52)
+		s.chain.MixNumbered(now, uint64(f.PSN()), frameKey(f, in), frameBody(f)^uint64(egress.portNumber())<<40^uint64(q)<<52)
 		wasEmpty := egress.nonEmpty == 0
 		egress.nonEmpty |= 1 << q
 		if wasEmpty || egress.link.MayBePaused() && s.work.deadlineOf(s.dequeueTimer(egress)) > max(now, egress.link.FreeAt()) {
@@ -212,7 +213,7 @@ func (s *Switch) recordDrop(now clock.Time, p *portState, f *wire.Frame, cause d
 	}
 	s.drops[cause.reason]++
 	s.datagrams.CountLost(now, f, cause.reason)
-	s.chain.Mix(now, frameKey(f, p), frameBody(f)^uint64(cause.reason)<<52)
+	s.chain.MixNumbered(now, uint64(f.PSN()), frameKey(f, p), frameBody(f)^uint64(cause.reason)<<52)
 	s.addPortRecord(p, record.Record{
 		At: now, Kind: record.Drop, Reason: uint8(cause.reason), Fault: cause.fault,
 		Prio: uint8(cause.class), X: cause.occupancy, Y: f.FlowTag(),

@@ -3,6 +3,7 @@ package fabric
 import (
 	"fmt"
 	"math/bits"
+	"slices"
 
 	"github.com/rocemu/rocemu/actors/snap"
 	"github.com/rocemu/rocemu/clock"
@@ -11,32 +12,32 @@ import (
 	"github.com/rocemu/rocemu/nodes/wire"
 )
 
-// scalars points to the plain fields of a struct that belong in a snapshot. Writing
+// scalars points to the scalar fields of a struct that belong in a snapshot. Writing
 // and reading use the same list, so they cannot disagree.
 type scalars struct {
 	counts    []*uint64
+	incidents []*uint64
+	plain     []*uint64
 	times     []*clock.Time
 	durations []*clock.Duration
 	flags     []*bool
 }
 
 func (s scalars) snapshot(w *snap.Writer) {
-	for _, v := range s.counts {
+	snap.Words(w, snap.Count, s.counts...)
+	snap.Words(w, snap.Incident, s.incidents...)
+	for _, v := range s.plain {
 		w.U64(*v)
 	}
-	for _, v := range s.times {
-		w.Time(*v)
-	}
-	for _, v := range s.durations {
-		w.I64(int64(*v))
-	}
+	w.Instants(s.times...)
+	snap.Words(w, snap.Incident, s.durations...)
 	for _, v := range s.flags {
 		w.Bool(*v)
 	}
 }
 
 func (s scalars) restore(r *snap.Reader) {
-	for _, v := range s.counts {
+	for _, v := range slices.Concat(s.counts, s.incidents, s.plain) {
 		*v = r.U64()
 	}
 	for _, v := range s.times {
@@ -52,70 +53,79 @@ func (s scalars) restore(r *snap.Reader) {
 
 func (s *Switch) savedScalars() scalars {
 	list := scalars{
-		counts: []*uint64{
-			&s.chain.Hi, &s.chain.Lo, &s.events, &s.hops, &s.hasher.sprayed, &s.lostRecords,
-			&s.dropped.Frames, &s.dropped.Bytes, &s.copied.Frames, &s.copied.Bytes,
-		},
-		times: []*clock.Time{&s.lastWork},
-		flags: []*bool{&s.down, &s.ecnOff, &s.hasher.CRC, &s.hasher.Spray},
+		incidents: []*uint64{&s.dropped.Frames, &s.dropped.Bytes, &s.copied.Frames, &s.copied.Bytes},
+		plain:     []*uint64{&s.hasher.sprayed, &s.lostRecords},
+		times:     []*clock.Time{&s.lastWork},
+		flags:     []*bool{&s.down, &s.ecnOff, &s.hasher.CRC, &s.hasher.Spray},
 	}
 	for reason := range s.drops {
-		list.counts = append(list.counts, &s.drops[reason])
+		list.incidents = append(list.incidents, &s.drops[reason])
 	}
 	return list
 }
 
-func (p *portState) savedScalars() scalars {
+// savedScalars reuses the storage of list.
+func (p *portState) savedScalars(list *scalars) *scalars {
 	c := &p.counters
-	list := scalars{
-		counts: []*uint64{&c.CRC, &c.InDrops, &c.Pause},
-		flags:  []*bool{&p.linkUp, &p.ecmpMember, &p.pfcOff, &p.awaitsTail},
+	*list = scalars{
+		counts:    append(list.counts[:0], &p.rx.Frames, &p.rx.Bytes, &p.tx.Frames, &p.tx.Bytes),
+		incidents: append(list.incidents[:0], &c.CRC, &c.InDrops, &c.Pause),
+		flags:     append(list.flags[:0], &p.linkUp, &p.ecmpMember, &p.pfcOff, &p.awaitsTail),
+		plain:     list.plain[:0], times: list.times[:0], durations: list.durations[:0],
 	}
-	for _, n := range [...]*Count{&p.rx, &p.tx, &c.Injected, &c.Lost, &c.RxInjected, &c.RxDropped} {
-		list.counts = append(list.counts, &n.Frames, &n.Bytes)
+	for _, n := range [...]*Count{&c.Injected, &c.Lost, &c.RxInjected, &c.RxDropped} {
+		list.incidents = append(list.incidents, &n.Frames, &n.Bytes)
 	}
 	for n := range 8 {
 		pfc, pg, q := &c.PFC[n], &c.PG[n], &c.Queue[n]
-		list.counts = append(list.counts, &pfc.RxPause, &pfc.RxResume, &pfc.TxPause, &pfc.TxResume, &pfc.Ignored, &pfc.On2Off,
-			&pg.XOFF, &pg.Drops, &p.queues[n].sent, &q.Drops, &q.Marked)
-		list.times = append(list.times, &pfc.rxSince, &pfc.txSince, &pg.FirstXOFF)
+		list.counts = append(list.counts, &p.queues[n].sent)
+		list.incidents = append(list.incidents, &pfc.RxPause, &pfc.RxResume, &pfc.TxPause, &pfc.TxResume, &pfc.Ignored, &pfc.On2Off,
+			&pg.XOFF, &pg.Drops, &q.Drops, &q.Marked)
+		list.times = append(list.times, &pfc.rxSince, &pfc.txSince)
 		list.durations = append(list.durations, &pfc.rxPaused, &pfc.txPaused)
 		if p.hasWatchdog {
 			w := &p.watchdogs[n]
-			list.counts = append(list.counts, &w.Detected, &w.Restored, &w.TxDropped, &w.RxDropped, &w.pauses, &w.unpauses)
+			list.plain = append(list.plain, &w.Detected, &w.Restored, &w.TxDropped, &w.RxDropped, &w.pauses, &w.unpauses)
 			list.times = append(list.times, &w.nextPoll)
-			list.durations = append(list.durations, &w.remaining)
 			list.flags = append(list.flags, &w.wasPaused, &w.stormed)
 		}
 	}
 	return list
 }
 
+// snapshotTimer writes the deadline of a timer, which a Visitor may move.
+func snapshotTimer(w *snap.Writer, id int, deadline clock.Time, set func(int, clock.Time)) {
+	moved := deadline
+	if w.Instants(&moved); moved != deadline {
+		set(id, moved)
+	}
+}
+
 // Snapshot implements actors.Actor. It omits the state that Restore can derive, such as
 // the live ECMP members and the counts of the wait matrix.
 func (s *Switch) Snapshot(w *snap.Writer) {
 	w.Time(s.reconfiguredAt)
+	s.chain.Snapshot(w)
+	snap.Words(w, snap.Position, &s.events, &s.hops)
 	s.savedScalars().snapshot(w)
 	w.U32(s.hasher.Seed)
 	w.U32(s.recordSeq)
 	s.datagrams.Snapshot(w)
 	s.buffer.Snapshot(w)
 	w.Len(len(s.ports))
+	var list scalars
 	for i := range s.ports {
-		s.snapshotPort(w, &s.ports[i])
+		s.snapshotPort(w, &s.ports[i], &list)
 	}
 	for id := range s.timers.len() {
-		w.Time(s.timers.deadlineOf(id))
+		snapshotTimer(w, id, s.timers.deadlineOf(id), s.timers.setDeadline)
 	}
-	s.activateWaits()
-	for k, n := range s.waits.frames {
-		if n > 0 {
-			w.Time(s.waits.since[k])
+	s.snapshotWaits(w)
+	if w.Visitor == nil { // recordSeq tells a Visitor enough
+		w.Len(len(s.records))
+		for i := range s.records {
+			w.Record(&s.records[i])
 		}
-	}
-	w.Len(len(s.records))
-	for i := range s.records {
-		w.Record(&s.records[i])
 	}
 	w.Bool(s.faults != nil)
 	if s.faults != nil {
@@ -132,6 +142,8 @@ func (s *Switch) Restore(r *snap.Reader) error {
 		}
 		s.loadSettings(at)
 	}
+	s.chain.Restore(r)
+	s.events, s.hops = r.U64(), r.U64()
 	s.savedScalars().restore(r)
 	s.hasher.Seed, s.recordSeq = r.U32(), r.U32()
 	s.datagrams.Restore(r)
@@ -163,14 +175,15 @@ func (s *Switch) Restore(r *snap.Reader) error {
 	return r.Err
 }
 
-func (s *Switch) snapshotPort(w *snap.Writer, p *portState) {
-	w.Time(s.work.deadlineOf(s.dequeueTimer(p)))
+func (s *Switch) snapshotPort(w *snap.Writer, p *portState, list *scalars) {
+	snapshotTimer(w, s.dequeueTimer(p), s.work.deadlineOf(s.dequeueTimer(p)), s.work.setDeadline)
 	p.link.Snapshot(w)
-	p.savedScalars().snapshot(w)
+	p.savedScalars(list).snapshot(w)
 	w.U8(p.xoffSent)
 	w.U16(p.mtu)
 	if p.awaitsTail {
 		w.Frame(&p.partial)
+		s.work.setDeadline(s.tailTimer(p), p.partial.At) // a Visitor may have moved the frame
 		p.partialDecision.snapshot(w)
 	}
 	for _, tc := range p.qos.toTC {
@@ -178,6 +191,10 @@ func (s *Switch) snapshotPort(w *snap.Writer, p *portState) {
 	}
 	w.U8(p.scheduler.turn)
 	for q := range p.queues {
+		w.Time(p.counters.PG[q].FirstXOFF)
+		if p.hasWatchdog {
+			w.I64(int64(p.watchdogs[q].remaining))
+		}
 		w.I64(p.scheduler.deficit[q])
 		w.Len(int(p.queues[q].frames))
 		p.queues[q].eachFrame(func(f *wire.Frame, c charge) {
@@ -195,7 +212,7 @@ func (s *Switch) snapshotPort(w *snap.Writer, p *portState) {
 func (s *Switch) restorePort(r *snap.Reader, p *portState) {
 	s.work.setDeadline(s.dequeueTimer(p), r.Time())
 	p.link.Restore(r)
-	p.savedScalars().restore(r)
+	p.savedScalars(new(scalars)).restore(r)
 	p.xoffSent, p.mtu = r.U8(), r.U16()
 	if p.awaitsTail {
 		s.restorePartial(r, p)
@@ -207,6 +224,10 @@ func (s *Switch) restorePort(r *snap.Reader, p *portState) {
 	s.setTCMap(p, &toTC)
 	p.scheduler.turn, p.hasDeficits = r.U8()&7, true
 	for q := range p.queues {
+		p.counters.PG[q].FirstXOFF = r.Time()
+		if p.hasWatchdog {
+			p.watchdogs[q].remaining = clock.Duration(r.I64())
+		}
 		p.scheduler.deficit[q] = r.I64()
 		s.restoreQueue(r, p, q)
 		if p.wred != nil {
@@ -258,6 +279,21 @@ func (s *Switch) restoreQueue(r *snap.Reader, p *portState, q int) {
 		}
 		p.queues[q].push(&s.chunks, &f, c)
 		p.nonEmpty |= 1 << q
+	}
+}
+
+// snapshotWaits writes the times of the wait matrix.
+func (s *Switch) snapshotWaits(w *snap.Writer) {
+	// Deadlock checks sample the matrix, and they do not run in skipped periods.
+	w.Guard(snap.Idle, int64(s.waits.xoffs), 0)
+	if w.Visitor != nil && s.waits.xoffs == 0 {
+		return
+	}
+	s.activateWaits()
+	for k, n := range s.waits.frames {
+		if n > 0 {
+			w.Instants(&s.waits.since[k])
+		}
 	}
 }
 

@@ -20,6 +20,7 @@ type Switch struct {
 	ports  []portState
 	buffer *mmu.MMU
 	chunks chunkPool
+	in     *actors.Inbox  // valid during Advance
 	out    *actors.Outbox // valid during Advance
 
 	// Routing; see route.go. Members are port numbers.
@@ -145,7 +146,7 @@ func (s *Switch) workOrder() []int {
 // Advance implements [actors.Actor]. At equal times it processes faults first, then
 // arrivals, tails of cut-through frames, dequeues, and periodic timers.
 func (s *Switch) Advance(end clock.Time, in *actors.Inbox, out *actors.Outbox, st *actors.Status) {
-	s.out = out
+	s.in, s.out = in, out
 	s.waits.deactivateIfIdle()
 	prefetch := in.ShouldPrefetch()
 	if prefetch {

@@ -27,6 +27,9 @@ func (d *Device) Snapshot(w *snap.Writer) {
 }
 
 func (st *faultState) snapshot(w *snap.Writer) {
+	if m := &st.match; st.stage == active && (m.psn >= 0 || m.index != 0 || m.ordinal != 0) {
+		w.Guard(snap.Idle, 1, 0) // the fault may be waiting for a frame of a later period
+	}
 	w.U32(uint32(st.Index))
 	w.Time(st.Until)
 	w.U8(uint8(st.stage))

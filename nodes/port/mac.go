@@ -1,6 +1,7 @@
 package port
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/rocemu/rocemu/actors/snap"
@@ -130,39 +131,52 @@ func (o *overflowList) add(now clock.Time, s macSpan) {
 	o.spans[i], o.last = s, i
 }
 
-func (m *macTracker) snapshot(w *snap.Writer) {
-	w.U8(m.next)
-	w.Time(m.base)
-	for _, p := range m.ring[:m.mask+1] {
-		w.U64(uint64(p))
+// snapshot writes the time of the latest dequeue and, relative to it, the frames
+// that had not left by then. The output does not depend on where they are stored.
+func (m *macTracker) snapshot(w *snap.Writer, pipeline clock.Duration) {
+	spans := make([]macSpan, 0, 2*maxRing)
+	for _, p := range m.ring {
+		if p != 0 {
+			spans = append(spans, m.unpackSpan(p))
+		}
 	}
-	if m.overflow == nil {
-		w.Len(0)
-		return
+	if m.overflow != nil {
+		spans = append(spans, m.overflow.spans...)
 	}
-	w.Len(len(m.overflow.spans))
-	w.U32(uint32(m.overflow.last))
-	for _, s := range m.overflow.spans {
-		w.Time(s.start)
-		w.Time(s.end)
+	var latest clock.Time
+	for _, s := range spans {
+		latest = max(latest, s.start.Add(-pipeline))
+	}
+	spans = slices.DeleteFunc(spans, func(s macSpan) bool { return s.end <= latest })
+	slices.SortFunc(spans, func(a, b macSpan) int { return cmp.Compare(a.end, b.end) })
+	moved := latest
+	w.Instants(&moved)
+	w.Len(len(spans))
+	for i, s := range spans {
+		spans[i] = macSpan{max(s.start-latest, -1), s.end - latest}
+		w.I64(int64(spans[i].start))
+		w.I64(int64(spans[i].end))
+	}
+	if moved != latest {
+		m.setSpans(moved, spans)
 	}
 }
 
 func (m *macTracker) restore(r *snap.Reader) {
-	m.next, m.base, m.overflow = r.U8(), r.Time(), nil
-	for i := range m.ring[:m.mask+1] {
-		m.ring[i] = packedSpan(r.U64())
+	latest := r.Time()
+	spans := make([]macSpan, r.Len())
+	for i := range spans {
+		spans[i] = macSpan{r.Time(), r.Time()}
 	}
-	n := r.Len()
-	if n == 0 {
-		return
-	}
-	m.overflow = &overflowList{last: int(r.U32())}
-	if m.overflow.last >= n {
-		r.Expect("index of the last frame at the MAC", m.overflow.last, n-1)
-		return
-	}
-	for range n {
-		m.overflow.spans = append(m.overflow.spans, macSpan{r.Time(), r.Time()})
+	m.setSpans(latest, spans)
+}
+
+// setSpans replaces the tracked frames with spans, which are relative to now.
+func (m *macTracker) setSpans(now clock.Time, spans []macSpan) {
+	*m = macTracker{base: now - 1, mask: m.mask}
+	for _, s := range spans {
+		if s = (macSpan{now + s.start, now + s.end}); !m.tryAdd(now, s) {
+			m.addSlow(now, s)
+		}
 	}
 }

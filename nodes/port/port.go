@@ -213,16 +213,16 @@ func (p *Port) ClearPause() { p.pausedUntil, p.pauseMask = [8]clock.Time{}, 0 }
 // Snapshot serialises the port's mutable state.
 func (p *Port) Snapshot(w *snap.Writer) {
 	w.I64(int64(p.rate))
-	w.Time(p.freeAt)
+	w.Instants(&p.freeAt)
 	w.I64(p.carry)
-	w.Time(p.pfcEnd)
+	w.Instants(&p.pfcEnd)
 	w.U8(p.pauseMask)
-	for _, t := range p.pausedUntil {
-		w.Time(t)
+	for i := range p.pausedUntil {
+		w.Instants(&p.pausedUntil[i])
 	}
 	w.Bool(p.sendsPFC)
 	if p.sendsPFC {
-		p.mac.snapshot(w)
+		p.mac.snapshot(w, p.egressDelay)
 	}
 }
 

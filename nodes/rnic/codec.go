@@ -5,6 +5,7 @@ import (
 	"unsafe"
 
 	"github.com/rocemu/rocemu/actors/snap"
+	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/nodes/record"
 	"github.com/rocemu/rocemu/nodes/wire"
 )
@@ -16,8 +17,9 @@ type codec struct {
 	r *snap.Reader
 }
 
-func (c codec) isReading() bool { return c.r != nil }
-func (c codec) hasFailed() bool { return c.isReading() && c.r.Err != nil }
+func (c codec) isReading() bool  { return c.r != nil }
+func (c codec) isVisiting() bool { return c.w != nil && c.w.Visitor != nil }
+func (c codec) hasFailed() bool  { return c.isReading() && c.r.Err != nil }
 
 // require rejects the snapshot being read unless ok is true. It reports whether
 // coding can continue.
@@ -32,8 +34,13 @@ type integer interface {
 	~int | ~int32 | ~int64 | ~uint8 | ~uint32 | ~uint64
 }
 
-// codeInts codes integers in 1, 4 or 8 bytes, depending on their type.
+// codeInts codes integers in 1, 4 or 8 bytes, depending on their type. A
+// [clock.Time] is a [snap.Instant], and all other types are plain.
 func codeInts[T integer](c codec, values ...*T) {
+	if _, isTime := any((*T)(nil)).(*clock.Time); isTime && !c.isReading() {
+		snap.Words(c.w, snap.Instant, values...)
+		return
+	}
 	for _, v := range values {
 		switch size := unsafe.Sizeof(*v); {
 		case c.isReading() && size == 1:
@@ -49,6 +56,22 @@ func codeInts[T integer](c codec, values ...*T) {
 		default:
 			c.w.U64(uint64(*v))
 		}
+	}
+}
+
+// codeWords codes integers of 4 or 8 bytes that a [snap.Visitor] may change.
+func codeWords[T integer](c codec, kind snap.Kind, values ...*T) {
+	if c.isReading() {
+		codeInts(c, values...)
+	} else {
+		snap.Words(c.w, kind, values...)
+	}
+}
+
+// codeWordArray is like codeWords for all elements of an array.
+func codeWordArray[T integer](c codec, kind snap.Kind, values []T) {
+	for i := range values {
+		codeWords(c, kind, &values[i])
 	}
 }
 
@@ -111,14 +134,10 @@ func codeSlice[S ~[]T, T any](c codec, s *S, codeItem func(*T)) {
 // codeRing codes a queue, which must be empty before reading.
 func codeRing[T any](c codec, q *ring[T], codeItem func(*T)) {
 	for i, n := 0, c.codeLen(q.len()); i < n && !c.hasFailed(); i++ {
-		var item T
 		if c.isReading() {
-			codeItem(&item)
-			q.push(item)
-		} else {
-			item = q.itemAt(i)
-			codeItem(&item)
+			q.push(*new(T))
 		}
+		codeItem(q.pointerTo(i))
 	}
 }
 
@@ -154,13 +173,13 @@ func (c codec) codeObject(v snapshotter) {
 
 // machine is a state machine of package qp or cc.
 type machine interface {
-	AppendState([]byte) []byte
+	Snapshot(*snap.Writer)
 	ReadState([]byte) ([]byte, error)
 }
 
 func (c codec) codeMachine(m machine) {
 	if !c.isReading() {
-		c.w.B = m.AppendState(c.w.B)
+		m.Snapshot(c.w)
 	} else if !c.hasFailed() {
 		c.r.B, c.r.Err = m.ReadState(c.r.B)
 	}

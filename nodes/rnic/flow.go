@@ -90,7 +90,7 @@ func (r *RNIC) handleFlowTimer(now clock.Time) {
 		position = fl.udp.bytesSent()
 	}
 	r.lastWork = now
-	r.chain.Mix(now, digestFlowTimer|uint64(fl.spec.ID), uint64(position))
+	r.chain.MixNumbered(now, uint64(position), digestFlowTimer|uint64(fl.spec.ID), 0)
 	r.runFlow(now, fl)
 }
 
@@ -235,7 +235,7 @@ func (r *RNIC) pollCompletions(now clock.Time, q *queuePair) {
 		c := &r.fx.Done[i]
 		fl := &r.flows[c.ID>>requestBits]
 		r.endRequest(now, fl, c.Status)
-		r.chain.Mix(now, digestCompletion|c.ID, uint64(c.Status))
+		r.chain.MixNumbered(now, c.ID, digestCompletion, uint64(c.Status))
 		r.recordRequest(now, q, fl.spec.ID, c)
 		if c.Status == roce.Success && c.Verb >= roce.CmpSwap {
 			fl.original, fl.hasOriginal = c.Original, true

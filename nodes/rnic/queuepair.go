@@ -132,7 +132,7 @@ func (r *RNIC) handleQPTimer(now clock.Time, q *queuePair) {
 	q.timerAt = clock.Never
 	if req := &q.rc.Req; req.Deadline() <= now {
 		r.lastWork = now
-		r.chain.Mix(now, uint64(q.localQPN())<<8|1, uint64(req.Una()))
+		r.chain.MixNumbered(now, uint64(req.Una()), uint64(q.localQPN())<<8|1, 0)
 		req.OnTimeout(now, &r.fx)
 	}
 	r.applyEffects(now, q)

@@ -11,7 +11,9 @@ type ring[T any] struct {
 func (q *ring[T]) len() int { return int(q.count) }
 
 // itemAt returns the i-th oldest item.
-func (q *ring[T]) itemAt(i int) T { return q.items[(int(q.head)+i)&(len(q.items)-1)] }
+func (q *ring[T]) itemAt(i int) T { return *q.pointerTo(i) }
+
+func (q *ring[T]) pointerTo(i int) *T { return &q.items[(int(q.head)+i)&(len(q.items)-1)] }
 
 func (q *ring[T]) push(v T) {
 	if int(q.count) == len(q.items) {

@@ -49,7 +49,7 @@ func (r *RNIC) deliverFrame(now clock.Time, p *nicPort, f *wire.Frame) {
 		f.Untag()
 		f.Src, f.Dst = f.Src&^wire.AltPathBit, r.num
 	}
-	r.chain.Mix(now, f.PacketID(), uint64(f.Src)<<8|uint64(f.TOS))
+	r.chain.MixNumbered(now, uint64(f.PSN()), f.OpAndQPN(), uint64(f.Src)<<8|uint64(f.TOS))
 	if !isRoCE(f) {
 		r.stats.rxNonRoCE.Add(length)
 		switch f.Kind {
@@ -97,7 +97,7 @@ func (r *RNIC) dropOnArrival(now clock.Time, p *nicPort, f *wire.Frame, reason r
 func (r *RNIC) recordDrop(now clock.Time, p *nicPort, f *wire.Frame, reason roce.DropReason, byFault int32) {
 	r.stats.drops[reason]++
 	r.datagrams.CountLost(now, f, reason)
-	r.chain.Mix(now, f.PacketID(), uint64(reason))
+	r.chain.MixNumbered(now, uint64(f.PSN()), f.OpAndQPN(), uint64(reason))
 	rec := packetRecord(now, record.Drop, f)
 	rec.Reason, rec.Port, rec.Fault, rec.Y = uint8(reason), uint16(p.num), byFault, f.FlowTag()
 	r.addRecord(rec)

@@ -30,8 +30,15 @@ func (r *RNIC) Restore(s *snap.Reader) error {
 }
 
 func (r *RNIC) codeState(c codec) {
-	codeInts(c, &r.chain.Hi, &r.chain.Lo, &r.events, &r.recordsLost)
-	codeInts(c, &r.settingsAt, &r.lastWork, &r.lastProgress)
+	if c.isVisiting() {
+		r.writeGuards(c.w)
+		defer r.reorderTimers()
+	}
+	c.codeObject(&r.chain)
+	codeWords(c, snap.Position, &r.events)
+	codeInts(c, &r.recordsLost)
+	codeWords(c, snap.Deadline, &r.settingsAt)
+	codeInts(c, &r.lastWork, &r.lastProgress)
 	codeInts(c, &r.outstanding)
 	codeInts(c, &r.recordSeq)
 	if c.isReading() && r.settingsAt != clock.Never && c.require(r.index.Timeline != nil, "changed settings in a run without changes") {
@@ -41,7 +48,7 @@ func (r *RNIC) codeState(c codec) {
 		p := &r.ports[i]
 		c.codeObject(&p.Port)
 		c.codeBools(&p.sendScheduled)
-		codeInts(c, &p.sent.Frames, &p.sent.Bytes, &p.delivered.Frames, &p.delivered.Bytes)
+		codeWords(c, snap.Count, &p.sent.Frames, &p.sent.Bytes, &p.delivered.Frames, &p.delivered.Bytes)
 		codeArray(c, p.pausedSince[:])
 	}
 	r.codeHost(c)
@@ -64,7 +71,9 @@ func (r *RNIC) codeState(c codec) {
 	c.codeMachine(&r.np)
 	r.codeCounters(c)
 	r.codeSamples(c)
-	codeSlice(c, &r.records, c.codeRecord)
+	if !c.isVisiting() { // recordSeq tells a Visitor enough
+		codeSlice(c, &r.records, c.codeRecord)
+	}
 	r.codeFaults(c)
 }
 
@@ -91,11 +100,15 @@ func (r *RNIC) codeQP(c codec, q *queuePair) {
 		c.codeMachine(q.rate.swift)
 	}
 	c.codeBools(&q.queued[rcRequests], &q.queued[rcReadData], &q.ackQueued, &q.responseDelayed, &q.sawAck, &q.sawNak)
-	codeInts(c, &q.recvMessages, &q.recvBytes)
+	codeWords(c, snap.Position, &q.recvMessages, &q.recvBytes)
 	codeInts(c, &q.retransmitted)
 	timerAt := q.timerAt
 	codeInts(c, &q.lastDelivery, &timerAt)
-	r.wakeQPBy(q, timerAt) // rebuilds the heap when restoring
+	if c.isReading() {
+		r.wakeQPBy(q, timerAt)
+	} else if timerAt != q.timerAt {
+		q.timerAt, r.qpTimers[q.timerPos].at = timerAt, timerAt
+	}
 }
 
 func (r *RNIC) codeFlows(c codec) {
@@ -103,8 +116,9 @@ func (r *RNIC) codeFlows(c codec) {
 	c.codeFixedLen(len(r.flows), "number of flows")
 	for i := range r.flows {
 		fl := &r.flows[i]
-		codeInts(c, &fl.posted, &fl.completed)
-		codeInts(c, &fl.due, &fl.postedAt)
+		codeWords(c, snap.Position, &fl.posted, &fl.completed)
+		codeWords(c, snap.Appointment, &fl.due)
+		codeInts(c, &fl.postedAt)
 		codeInts(c, &fl.original)
 		c.codeBools(&fl.failed, &fl.blocked, &fl.hasOriginal)
 		codeSlice(c, &fl.starts, codeTime)
@@ -186,7 +200,7 @@ func (r *RNIC) codeQueues(c codec) {
 	}
 	codeSlice(c, &r.cnps, c.codeFrame)
 	codeSlice(c, &r.flowTimers, func(t *timer) {
-		codeInts(c, &t.at)
+		codeWords(c, snap.Appointment, &t.at)
 		codeInts(c, &t.id)
 		isTask := t.id <= firstTaskTimer && r.tasks != nil && r.tasks.IsComputing(firstTaskTimer-t.id)
 		isCommand := t.id == commandTimer && r.host != nil && r.host.pending.len() > 0
@@ -219,18 +233,18 @@ func (r *RNIC) senderExists(kind senderKind, i int32) bool {
 
 func (r *RNIC) codeCounters(c codec) {
 	for _, field := range qp.CounterFields {
-		codeInts(c, field.Get(&r.counters))
+		codeWords(c, snap.Count, field.Get(&r.counters))
 	}
 	s := &r.stats
-	codeInts(c, &r.ecnMarked, &s.badPauseFrames, &s.cnpSent, &s.cnpHandled, &s.cnpIgnored, &s.rnrWaits, &s.rnrWaitTime)
+	codeWords(c, snap.Incident, &r.ecnMarked, &s.badPauseFrames, &s.cnpSent, &s.cnpHandled, &s.cnpIgnored, &s.rnrWaits, &s.rnrWaitTime)
 	codeInts(c, &s.txNonRoCE.Frames, &s.txNonRoCE.Bytes, &s.rxNonRoCE.Frames, &s.rxNonRoCE.Bytes)
-	codeArray(c, s.rxPause[:])
-	codeArray(c, s.txPause[:])
-	codeArray(c, s.rxPauseTime[:])
-	codeArray(c, s.drops[:])
+	codeWordArray(c, snap.Incident, s.rxPause[:])
+	codeWordArray(c, snap.Incident, s.txPause[:])
+	codeWordArray(c, snap.Incident, s.rxPauseTime[:])
+	codeWordArray(c, snap.Incident, s.drops[:])
 	for _, counts := range []*perPort{&s.txLost, &s.txInjected, &s.rxDropped, &s.rxInjected} {
 		for i := range r.ports {
-			codeInts(c, &counts[i].Frames, &counts[i].Bytes)
+			codeWords(c, snap.Incident, &counts[i].Frames, &counts[i].Bytes)
 		}
 	}
 	c.codeObject(&r.datagrams)
@@ -238,21 +252,27 @@ func (r *RNIC) codeCounters(c codec) {
 
 func (r *RNIC) codeSamples(c codec) {
 	s, l := &r.stats.samples, &r.stats.latencies
-	n := c.codeLen(len(s.Flow))
-	codeColumn(c, &s.Flow, n)
-	codeColumn(c, &s.Start, n)
-	codeColumn(c, &s.End, n)
-	codeColumn(c, &s.Status, n)
+	if c.isVisiting() {
+		c.w.Visitor.Log(s)
+		c.w.Visitor.Log(l)
+	} else {
+		n := c.codeLen(len(s.Flow))
+		codeColumn(c, &s.Flow, n)
+		codeColumn(c, &s.Start, n)
+		codeColumn(c, &s.End, n)
+		codeColumn(c, &s.Status, n)
+		n = c.codeLen(len(l.Flow))
+		codeColumn(c, &l.Flow, n)
+		codeColumn(c, &l.Span, n)
+	}
 	codeSlice(c, &s.Folded, func(f *result.Folded) {
 		codeInts(c, &f.Flow)
-		codeInts(c, &f.First, &f.Last, &f.ErrAt)
+		codeWords(c, snap.Deadline, &f.First, &f.ErrAt)
+		codeWords(c, snap.Appointment, &f.Last)
 		codeInts(c, &f.ErrStatus)
-		codeArray(c, f.Statuses[:])
+		codeWordArray(c, snap.Position, f.Statuses[:])
 		codeSpans(c, &f.Spans)
 	})
-	n = c.codeLen(len(l.Flow))
-	codeColumn(c, &l.Flow, n)
-	codeColumn(c, &l.Span, n)
 	codeSlice(c, &l.Folded, func(f *result.FoldedLatencies) {
 		codeInts(c, &f.Flow)
 		codeSpans(c, &f.Spans)
@@ -260,12 +280,20 @@ func (r *RNIC) codeSamples(c codec) {
 }
 
 func codeSpans(c codec, s *result.Spans) {
-	codeInts(c, &s.N)
-	codeInts(c, &s.Hi, &s.Lo)
+	codeWords(c, snap.Position, &s.N)
+	codeInts(c, &s.Hi)
+	if c.isVisiting() { // a skip cannot carry into Hi
+		c.w.Guard(snap.Fixed, int64(s.Lo>>62), 0)
+		c.w.Guard(snap.Compared, int64(s.Lo%(1<<62)), 1<<62)
+	}
+	codeWords(c, snap.Position, &s.Lo)
 	codeInts(c, &s.Min, &s.Max)
 	n := c.codeLen(len(s.Class))
 	codeColumn(c, &s.Class, n)
-	codeColumn(c, &s.Count, n)
+	if c.isReading() && n > 0 {
+		s.Count = make([]uint64, n)
+	}
+	codeWordArray(c, snap.Position, s.Count)
 }
 
 func (r *RNIC) codeFaults(c codec) {
@@ -285,4 +313,26 @@ func (r *RNIC) codeFaults(c codec) {
 		f.port = r.portByNumber(num)
 		c.codeFrame(&f.frame)
 	})
+}
+
+// writeGuards describes how the RNIC's decisions depend on its positions and on the
+// time; see [snap.Visitor].
+func (r *RNIC) writeGuards(w *snap.Writer) {
+	if r.host != nil {
+		w.Guard(snap.Idle, 1, 0) // programs are not part of the state
+	}
+	for i := range r.flows {
+		fl := &r.flows[i]
+		if !fl.isEndless() {
+			w.Guard(snap.Compared, fl.posted, fl.spec.Count)
+		}
+		if fl.spec.Waits != nil {
+			r.tasks.GuardWaits(w, fl.spec.Waits, fl.posted)
+		}
+	}
+	w.Guard(snap.Compared, int64(r.stats.latencies.Len()), result.KeptSamples)
+	if !r.plan.Run.ListAll {
+		w.Guard(snap.Compared, int64(r.stats.samples.Len()), result.KeptSamples)
+	}
+	w.Time(clock.Time(r.plan.Run.Warmup))
 }

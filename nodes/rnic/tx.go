@@ -218,7 +218,7 @@ func (r *RNIC) transmitFrame(now clock.Time, p *nicPort, f *wire.Frame) {
 	if !isRoCE(f) {
 		r.stats.txNonRoCE.Add(int(f.Len))
 	}
-	r.chain.Mix(now, f.PacketID(), uint64(arrival)^uint64(f.Iter)<<56)
+	r.chain.MixNumbered(now, uint64(f.PSN()), f.OpAndQPN(), uint64(arrival-now)^uint64(f.Iter)<<56)
 	if r.faults.onWire {
 		r.faultFrame = *f // passing f itself would move every frame to the heap
 		r.faultFrame.At = arrival

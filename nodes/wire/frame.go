@@ -243,8 +243,8 @@ func (f *Frame) PayloadLen() int {
 	return f.Payload(f.Pad())
 }
 
-// PacketID packs the opcode, destination QPN and PSN of f into one word.
-func (f *Frame) PacketID() uint64 { return uint64(f.qpn)<<32 | uint64(f.psn&PSNMask) }
+// OpAndQPN packs the opcode and the destination QPN of f into the high half of a word.
+func (f *Frame) OpAndQPN() uint64 { return uint64(f.qpn) << 32 }
 
 // IsPause reports whether f is a PFC or 802.3x frame. These are never forwarded.
 func (f *Frame) IsPause() bool { return f.Kind == KindPFC || f.Kind == KindPause }

@@ -3,6 +3,7 @@ package cc
 import (
 	"testing"
 
+	"github.com/rocemu/rocemu/actors/snap"
 	"github.com/rocemu/rocemu/clock"
 	"pgregory.net/rapid"
 )
@@ -73,7 +74,7 @@ func TestLazyEqualsTicking(t *testing.T) {
 			}
 			var back DCQCN
 			back.Init(&p, 100*clock.Gbps)
-			if rest, err := back.ReadState(lazy.AppendState(nil)); err != nil || len(rest) != 0 || back != lazy {
+			if rest, err := back.ReadState(snap.Of(&lazy)); err != nil || len(rest) != 0 || back != lazy {
 				rt.Fatalf("snapshot: %v, %d left", err, len(rest))
 			}
 		}
@@ -200,7 +201,7 @@ func TestNPScopes(t *testing.T) {
 			t.Errorf("%s: %v, want %v", c.scope, got, c.want)
 		}
 		var back NP
-		if _, err := back.ReadState(n.AppendState(nil)); err != nil || len(back.last) != len(n.last) {
+		if _, err := back.ReadState(snap.Of(&n)); err != nil || len(back.last) != len(n.last) {
 			t.Fatalf("snapshot: %v", err)
 		}
 	}
@@ -242,7 +243,7 @@ func TestSwift(t *testing.T) {
 	}
 	var back Swift
 	back.Init(&p)
-	if _, err := back.ReadState(s.AppendState(nil)); err != nil || back != s {
+	if _, err := back.ReadState(snap.Of(&s)); err != nil || back != s {
 		t.Fatalf("snapshot: %v", err)
 	}
 	// Low delay: additive increase by one packet per round trip.

@@ -4,16 +4,16 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/rocemu/rocemu/actors/snap"
 	"github.com/rocemu/rocemu/clock"
 )
 
 var errSnapshot = errors.New("cc: snapshot: truncated or impossible state")
 
-func appendWords(b []byte, ws ...int64) []byte {
-	for _, w := range ws {
-		b = binary.LittleEndian.AppendUint64(b, uint64(w))
+func writeWords(w *snap.Writer, words ...int64) {
+	for _, v := range words {
+		w.I64(v)
 	}
-	return b
 }
 
 func readWords(b []byte, ws ...*int64) ([]byte, error) {
@@ -33,10 +33,33 @@ func boolToInt(b bool) int64 {
 	return 0
 }
 
-// AppendState appends a snapshot of d, without its parameters, to b.
-func (d *DCQCN) AppendState(b []byte) []byte {
-	return appendWords(b, int64(d.rate), int64(d.target), int64(d.alpha), d.timerStage, d.byteStage, d.byteCount, int64(d.lastTimer), int64(d.periodStart),
-		int64(d.lastCut), int64(d.pacer.Next), d.pacer.carry, int64(d.pacer.rate), boolToInt(d.active)|boolToInt(d.marked)<<1)
+// Snapshot writes the state of d, without its parameters.
+func (d *DCQCN) Snapshot(w *snap.Writer) {
+	writeWords(w, int64(d.rate), int64(d.target), int64(d.alpha))
+	if w.Visitor != nil && d.atLineRate && d.target == d.lineRate {
+		d.visitRecovered(w)
+	} else {
+		writeWords(w, d.timerStage, d.byteStage, d.byteCount)
+		w.Instants(&d.lastTimer)
+		if expiry := d.lastTimer.Add(d.params.TimeReset); w.Visitor != nil {
+			w.Instants(&expiry) // no skip passes an instant that stands still
+		}
+	}
+	w.Instants(&d.periodStart, &d.lastCut)
+	d.pacer.Snapshot(w)
+	w.I64(boolToInt(d.active) | boolToInt(d.marked)<<1)
+}
+
+// visitRecovered visits the stages of a reaction point that is back at line rate.
+// They have no effect until the next cut, so they need not fit the fabric's period.
+// The rate timer is left out, because it catches up by itself.
+func (d *DCQCN) visitRecovered(w *snap.Writer) {
+	reset := d.params.ByteReset
+	before := d.byteStage*reset + d.byteCount
+	bytes := before
+	if snap.Words(w, snap.Position, &bytes); bytes != before {
+		d.byteStage, d.byteCount = bytes/reset, bytes%reset
+	}
 }
 
 // ReadState restores an initialised d and returns the rest of b.
@@ -57,9 +80,11 @@ func (d *DCQCN) ReadState(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// AppendState appends a snapshot of s, without its parameters, to b.
-func (s *Swift) AppendState(b []byte) []byte {
-	return appendWords(b, s.cwnd, int64(s.rtt), int64(s.delay), int64(s.lastCut), int64(s.lastSent))
+// Snapshot writes the state of s, without its parameters.
+func (s *Swift) Snapshot(w *snap.Writer) {
+	writeWords(w, s.cwnd, int64(s.rtt), int64(s.delay))
+	w.Instants(&s.lastCut, &s.lastSent)
+	w.Guard(snap.Idle, 1, 0) // no guards describe Swift's timing
 }
 
 // ReadState restores an initialised s and returns the rest of b.
@@ -77,13 +102,13 @@ func (s *Swift) ReadState(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// AppendState appends a snapshot of n to b.
-func (n *NP) AppendState(b []byte) []byte {
-	b = appendWords(b, int64(len(n.last)))
-	for _, l := range n.last {
-		b = appendWords(b, int64(l.key), int64(l.at))
+// Snapshot writes the state of n.
+func (n *NP) Snapshot(w *snap.Writer) {
+	w.I64(int64(len(n.last)))
+	for i := range n.last {
+		w.U64(n.last[i].key)
+		w.Instants(&n.last[i].at)
 	}
-	return b
 }
 
 // ReadState restores n, and returns the rest of b.
@@ -112,9 +137,10 @@ func (n *NP) ReadState(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// AppendState appends a snapshot of p to b.
-func (p *Pacer) AppendState(b []byte) []byte {
-	return appendWords(b, int64(p.Next), p.carry, int64(p.rate))
+// Snapshot writes the state of p.
+func (p *Pacer) Snapshot(w *snap.Writer) {
+	w.Instants(&p.Next)
+	writeWords(w, p.carry, int64(p.rate))
 }
 
 // ReadState restores p, and returns the rest of b.

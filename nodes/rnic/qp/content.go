@@ -23,9 +23,9 @@ func contentKey(src, qpn uint32) uint64 {
 const readSalt = 0x72656164
 
 // contentTag returns the hash that represents the payload at offset off of
-// message msg.
+// message msg. It is linear in both, so it can be advanced like a sequence number.
 func contentTag(key uint64, msg uint64, off uint32) uint64 {
-	return clock.Mix(key, msg, uint64(off))
+	return key + msg*0x9E3779B97F4A7C15 + uint64(off)*0xD6E8FEB86659FD93
 }
 
 // verifyContent checks that f carries the payload at offset off of message msg.

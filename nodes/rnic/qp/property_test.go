@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/rocemu/rocemu/actors/snap"
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/nodes/rnic/qp"
 	"github.com/rocemu/rocemu/nodes/roce"
@@ -198,7 +199,7 @@ func TestSnapshotAnywhere(t *testing.T) {
 		}
 		s.run(clock.Time(rapid.Int64Range(0, int64(20*ms)).Draw(rt, "cut")))
 		for _, x := range []*side{s.a, s.b} {
-			state := x.q.AppendState(nil)
+			state := snap.Of(&x.q)
 			p := qp.Params{
 				Cfg: &c, Counters: &x.cnt, Memory: &x.mem, QPN: 0x11, PeerQPN: 0x22, Src: 1, Dst: 2, TOS: 26<<2 | wire.ECT0,
 				SPort: 0xC000, SQPSN: 5, RQPSN: 5,
@@ -211,7 +212,7 @@ func TestSnapshotAnywhere(t *testing.T) {
 			if err != nil || len(rest) != 0 {
 				rt.Fatalf("%v, %d bytes left", err, len(rest))
 			}
-			if again := x.q.AppendState(nil); !bytes.Equal(state, again) {
+			if again := snap.Of(&x.q); !bytes.Equal(state, again) {
 				rt.Fatal("restored state has other bytes")
 			}
 			for n := range len(state) {
@@ -237,7 +238,7 @@ func FuzzReadState(f *testing.F) {
 	q.Init(qp.Params{Cfg: &c, QPN: 1, PeerQPN: 2, Src: 1, Dst: 2})
 	var fx qp.Effects
 	q.Req.Post(&qp.WR{Verb: roce.Read, Len: 5000}, &fx)
-	f.Add(q.AppendState(nil))
+	f.Add(snap.Of(&q))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var q qp.QP
 		q.Init(qp.Params{Cfg: &c, QPN: 1, PeerQPN: 2, Src: 1, Dst: 2})

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/rocemu/rocemu/actors/snap"
+	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/nodes/roce"
 	"github.com/rocemu/rocemu/nodes/wire"
 )
@@ -14,12 +16,8 @@ import (
 
 var errSnapshot = errors.New("qp: snapshot: truncated or impossible state")
 
-// AppendState appends a snapshot of q to b.
-func (q *QP) AppendState(b []byte) []byte {
-	k := codec{buf: b}
-	q.codeQP(&k)
-	return k.buf
-}
+// Snapshot writes the state of q.
+func (q *QP) Snapshot(w *snap.Writer) { q.codeQP(&codec{w: w}) }
 
 // ReadState restores q from a snapshot and returns the rest of b.
 func (q *QP) ReadState(b []byte) ([]byte, error) {
@@ -31,8 +29,20 @@ func (q *QP) ReadState(b []byte) ([]byte, error) {
 
 func (q *QP) codeQP(k *codec) {
 	q.codeContext(k)
-	q.Req.codeRequester(k)
-	q.Resp.codeResponder(k)
+	if !k.isVisiting() {
+		q.Req.codeRequester(k)
+		q.Resp.codeResponder(k)
+		return
+	}
+	// Most QPs use only one side, and a side that was never used has nothing to visit.
+	if k.w.Bool(q.Req.nextSSN > 0); q.Req.nextSSN > 0 {
+		q.Req.writeGuards(k.w)
+		q.Req.codeRequester(k)
+	}
+	if q.responding {
+		q.Resp.writeGuards(k.w)
+		q.Resp.codeResponder(k)
+	}
 }
 
 func (c *Context) codeContext(k *codec) {
@@ -46,9 +56,13 @@ func (c *Context) codeContext(k *codec) {
 }
 
 func (r *Requester) codeRequester(k *codec) {
-	codeInts(k, &r.current, &r.nextIndex, &r.adp.draws, &r.readsInFlight)
-	codeInts(k, &r.una, &r.next, &r.sentEnd, &r.highestUna, &r.postedEnd, &r.selective, &r.passFrom, &r.passEnd, &r.rttSeq, &r.awaited, &r.awaitedInPass)
-	codeInts(k, &r.nextSSN, &r.creditLimit)
+	codeInts(k, &r.current, &r.adp.draws, &r.readsInFlight)
+	codeInts(k, &r.selective, &r.passFrom, &r.passEnd)
+	codeWords(k, snap.Position, &r.nextIndex)
+	codeWords(k, snap.Position, &r.una, &r.next, &r.sentEnd, &r.highestUna, &r.postedEnd, &r.awaitedInPass)
+	codeWords(k, snap.Position, &r.nextSSN, &r.creditLimit)
+	k.codeOptional(&r.rttSeq, unset)
+	k.codeOptional(&r.awaited, 0)
 	codeInts(k, &r.ackDeadline, &r.recoverAt, &r.rnrUntil, &r.rttSentAt)
 	codeInts(k, &r.ackTimeout, &r.earlyRNR, &r.adp.spent)
 	codeInts(k, &r.retriesLeft, &r.rnrRetriesLeft, &r.adp.exponent, &r.adp.expiries, &r.adp.rangeIndex)
@@ -109,10 +123,12 @@ func (r *Requester) isConsistent() bool {
 const wqeBytes = 15 * 8
 
 func (k *codec) codeWQE(w *wqe) {
-	codeInts(k, &w.id, &w.va, &w.swapOrAdd, &w.compare, &w.ssn)
-	codeInts(k, &w.first)
+	codeInts(k, &w.va, &w.swapOrAdd, &w.compare)
+	codeWords(k, snap.Position, &w.id, &w.ssn)
+	codeWords(k, snap.Position, &w.index)
+	codeWords(k, snap.Position, &w.first)
 	codeInts(k, &w.firstSent)
-	codeInts(k, &w.length, &w.psns, &w.index, &w.rkey, &w.imm)
+	codeInts(k, &w.length, &w.psns, &w.rkey, &w.imm)
 	codeInts(k, &w.verb)
 	codeInts(k, &w.flags)
 	codeInts(k, &w.postErr)
@@ -122,9 +138,12 @@ func (k *codec) codeWQE(w *wqe) {
 }
 
 func (p *Responder) codeResponder(k *codec) {
-	codeInts(k, &p.epsn, &p.messageFirst, &p.ackSeq, &p.highestSeen)
-	codeInts(k, &p.msn)
-	codeInts(k, &p.offset, &p.writeLength, &p.accepted, &p.oldestPending, &p.pending, &p.nextIndex, &p.acksSent, &p.naksSent, &p.rnrsSent)
+	codeWords(k, snap.Position, &p.epsn, &p.messageFirst)
+	k.codeOptional(&p.ackSeq, unset)
+	codeInts(k, &p.highestSeen)
+	codeWords(k, snap.Position, &p.msn)
+	codeWords(k, snap.Position, &p.offset, &p.accepted, &p.oldestPending, &p.nextIndex, &p.acksSent)
+	codeInts(k, &p.writeLength, &p.pending, &p.naksSent, &p.rnrsSent)
 	codeInts(k, &p.ackArrival, &p.nakAt, &p.rnrUntil)
 	codeInts(k, &p.open)
 	codeInts(k, &p.nak)
@@ -157,12 +176,8 @@ func (p *Responder) resourcesConsistent() bool {
 	return n == p.pending && (n == 0 || low == p.oldestPending)
 }
 
-// AppendState appends a snapshot of q to b.
-func (q *RecvQueue) AppendState(b []byte) []byte {
-	k := codec{buf: b}
-	q.codeQueue(&k)
-	return k.buf
-}
+// Snapshot writes the state of q.
+func (q *RecvQueue) Snapshot(w *snap.Writer) { q.codeQueue(&codec{w: w}) }
 
 // ReadState restores q from a snapshot and returns the rest of b.
 func (q *RecvQueue) ReadState(b []byte) ([]byte, error) {
@@ -201,10 +216,12 @@ func (p *Responder) codeResources(k *codec) {
 const resourceBytes = 13 * 8
 
 func (k *codec) codeResource(x *resource) {
-	codeInts(k, &x.first)
-	codeInts(k, &x.va, &x.original, &x.msn)
+	codeWords(k, snap.Position, &x.first)
+	codeInts(k, &x.va, &x.original)
+	codeWords(k, snap.Position, &x.msn)
 	codeInts(k, &x.arrival)
-	codeInts(k, &x.length, &x.psns, &x.index, &x.runStart, &x.next, &x.sentEnd)
+	codeInts(k, &x.length, &x.psns, &x.runStart)
+	codeWords(k, snap.Position, &x.index, &x.next, &x.sentEnd)
 	codeInts(k, &x.op)
 	k.codeBools(&x.pending, &x.replaying, &x.ackFirst)
 }
@@ -261,12 +278,8 @@ func (k *codec) codePasses(ps *[]pass) {
 	}
 }
 
-// AppendState appends a snapshot of m to b.
-func (m *Memory) AppendState(b []byte) []byte {
-	k := codec{buf: b}
-	m.codeMemory(&k)
-	return k.buf
-}
+// Snapshot writes the state of m.
+func (m *Memory) Snapshot(w *snap.Writer) { m.codeMemory(&codec{w: w}) }
 
 // ReadState restores m, which must have the same regions, and returns the rest of
 // b.
@@ -300,7 +313,8 @@ func (m *Memory) codeMemory(k *codec) {
 // codec either encodes or decodes the fields that it is given. Using one field
 // list for both directions keeps them in step.
 type codec struct {
-	buf     []byte
+	w       *snap.Writer // nil while reading
+	buf     []byte       // the input that is left
 	reading bool
 	err     error
 }
@@ -309,7 +323,7 @@ func (k *codec) setInvalid() { k.err = errSnapshot }
 
 func (k *codec) codeUint64(v *uint64) {
 	if !k.reading {
-		k.buf = binary.LittleEndian.AppendUint64(k.buf, *v)
+		k.w.U64(*v)
 		return
 	}
 	if len(k.buf) < 8 || k.err != nil {
@@ -320,8 +334,33 @@ func (k *codec) codeUint64(v *uint64) {
 	k.buf = k.buf[8:]
 }
 
-// codeInts codes integers, and rejects values that overflow T.
-func codeInts[T ~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~uint64](k *codec, vs ...*T) {
+func (k *codec) isVisiting() bool { return !k.reading && k.w.Visitor != nil }
+
+// codeWords codes integers that a [snap.Visitor] may change.
+func codeWords[T snap.Integer](k *codec, kind snap.Kind, vs ...*T) {
+	if k.isVisiting() {
+		snap.Words(k.w, kind, vs...)
+	} else {
+		codeInts(k, vs...)
+	}
+}
+
+// codeOptional codes a position that is not set if it equals none.
+func (k *codec) codeOptional(v *int64, none int64) {
+	if *v == none {
+		codeInts(k, v)
+	} else {
+		codeWords(k, snap.Position, v)
+	}
+}
+
+// codeInts codes integers, and rejects values that overflow T. A [clock.Time] is a
+// [snap.Instant], and all other types are plain.
+func codeInts[T snap.Integer](k *codec, vs ...*T) {
+	if _, isTime := any((*T)(nil)).(*clock.Time); isTime && k.isVisiting() {
+		snap.Words(k.w, snap.Instant, vs...)
+		return
+	}
 	for _, v := range vs {
 		u := uint64(*v)
 		k.codeUint64(&u)

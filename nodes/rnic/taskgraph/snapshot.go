@@ -14,22 +14,54 @@ var errSnapshot = errors.New("invalid snapshot: the state does not fit the task 
 
 // Snapshot writes the state of a machine on which no Run is due.
 func (m *Machine) Snapshot(w *snap.Writer) {
-	for _, c := range m.counters {
-		w.U64(uint64(c.value))
+	for i := range m.counters {
+		snap.Words(w, snap.Position, &m.counters[i].value)
 	}
-	for _, t := range m.tasks {
-		w.U64(uint64(t.runs))
+	for i := range m.tasks {
+		t, spec := &m.tasks[i], &m.specs[i]
+		if w.Visitor != nil {
+			w.Guard(snap.Compared, t.runs, spec.Runs)
+			w.Guard(snap.Compared, t.runs, int64(spec.Timed))
+			m.GuardWaits(w, spec.Waits, t.runs)
+		}
+		snap.Words(w, snap.Position, &t.runs)
 		w.Bool(t.computing)
 	}
-	for _, sleeper := range m.waiters {
+	for i := range m.waiters {
+		sleeper := &m.waiters[i]
 		if w.U32(uint32(sleeper.counter)); sleeper.counter != 0 {
-			w.U64(uint64(sleeper.threshold))
+			snap.Words(w, snap.Position, &sleeper.threshold)
 		}
+	}
+	if w.Visitor != nil {
+		w.Visitor.Log(&m.ends)
+		return
 	}
 	w.Len(len(m.ends))
 	for _, end := range m.ends {
 		w.U32(uint32(end.Task))
 		w.U64(uint64(end.At))
+	}
+}
+
+// GuardWaits writes the guards for the waits of request or run n; see [snap.Visitor].
+func (m *Machine) GuardWaits(w *snap.Writer, waits []plan.Wait, n int64) {
+	for i := range waits {
+		wait := &waits[i]
+		w.Guard(snap.Cyclic, n, wait.Every)
+		w.Guard(snap.Compared, m.Value(wait.Counter), wait.Threshold(n))
+	}
+}
+
+// endLog holds the ends of timed runs. It implements [snap.Log].
+type endLog []result.TaskEnd
+
+func (l *endLog) Len() int { return len(*l) }
+
+func (l *endLog) Repeat(n, back int, d clock.Duration) {
+	for range n {
+		end := (*l)[len(*l)-back]
+		*l = append(*l, result.TaskEnd{Task: end.Task, At: end.At.Add(d)})
 	}
 }
 

@@ -29,7 +29,7 @@ type Machine struct {
 	tasks    []task
 	waiters  []waiter // the tasks, then the host's flows
 	woken    []int32  // waiters that Run has yet to resume
-	ends     []result.TaskEnd
+	ends     endLog
 }
 
 const endOfList = -1
