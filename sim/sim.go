@@ -127,7 +127,7 @@ func Build(pl *plan.Plan, hosted func(dev int32) bool, workers int) (*Fabric, er
 		cfg.Live = true
 	}
 	if n := runningBytes(pl, hosted); n >= mem.MinReserve {
-		mem.Reserve(n)
+		mem.Reserve(n + spareHeap)
 	}
 	acts := make([]actors.Actor, len(pl.Devices))
 	f.settings = topology.NewTimeline(pl)

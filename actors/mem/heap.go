@@ -1,6 +1,9 @@
 package mem
 
-import "unsafe"
+import (
+	"iter"
+	"unsafe"
+)
 
 // MinReserve is the number of bytes from which [Reserve] is worthwhile.
 const MinReserve = 16 << 20
@@ -16,19 +19,21 @@ const Step = 64 << 20
 // The advice applies only to memory that the runtime has already mapped, so Reserve
 // has to allocate the range and free it again. It uses goroutine stacks for that,
 // which come from the heap and return to it without a garbage collection.
-func Reserve(n int64) {
+func Reserve(n int64) { reserveSteps(n, true) }
+
+func reserveSteps(n int64, first bool) {
 	if n <= 0 {
 		return
 	}
-	done := make(chan struct{})
-	go func() {
+	// Unlike a goroutine that signals its end, a coroutine has freed its stack by
+	// the time its caller continues.
+	run, _ := iter.Pull(func(func(struct{}) bool) {
 		growStack()
 		var top byte
-		adviseHugePages(uintptr(unsafe.Pointer(&top))-Step, Step)
-		Reserve(n - Step) // while this stack is still taken
-		close(done)
-	}()
-	<-done
+		adviseHugePages(uintptr(unsafe.Pointer(&top))-Step, Step, first)
+		reserveSteps(n-Step, false) // while this stack is still taken
+	})
+	run()
 }
 
 // Grow is like slices.Grow for a slice that may reach millions of elements. It at

@@ -4,4 +4,4 @@ package mem
 
 func growStack() {}
 
-func adviseHugePages(start, size uintptr) {}
+func adviseHugePages(start, size uintptr, inUse bool) {}

@@ -2,6 +2,7 @@ package rnic
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/nodes/record"
@@ -99,6 +100,9 @@ func (r *RNIC) fillFlow(part *result.Part, fl *flow, end clock.Time) {
 
 // fillReceived adds what each inbound flow has delivered.
 func (r *RNIC) fillReceived(part *result.Part) {
+	if inbound := len(r.qps) - len(r.flows); inbound > 1 { // an estimate
+		part.Received = slices.Grow(part.Received, inbound)
+	}
 	add := func(p result.RecvPart) { part.Received = append(part.Received, p) }
 	for i, id := range r.index.udpTo[r.num-1] {
 		add(result.RecvPart{Flow: id, Bytes: r.udpReceivers[i].Bytes, Last: r.udpReceivers[i].LastArrival})

@@ -2,6 +2,7 @@ package result
 
 import (
 	"fmt"
+	"iter"
 	"math/bits"
 	"slices"
 
@@ -43,6 +44,7 @@ func mergeFlows(r *Result, parts []*Part, end clock.Time) {
 		acc[i].first, acc[i].errAt = clock.Never, clock.Never
 		r.Flows[l.Name] = acc[i].out
 	}
+	d.reserveSamples(parts, acc)
 	for _, p := range parts {
 		d.addSamples(&p.Samples, acc)
 		d.addFolded(p, acc)
@@ -59,7 +61,9 @@ func mergeFlows(r *Result, parts []*Part, end clock.Time) {
 		}
 		for _, v := range p.Received {
 			d.flows[v.Flow].recvBytes += v.Bytes
-			acc[d.meta.Flow(v.Flow).Line].recvCPU += v.CPU
+			if v.CPU != 0 {
+				acc[d.meta.Flow(v.Flow).Line].recvCPU += v.CPU
+			}
 		}
 	}
 	for _, p := range parts {
@@ -80,15 +84,43 @@ func mergeFlows(r *Result, parts []*Part, end clock.Time) {
 	d.markStalls(acc)
 }
 
+// reserveSamples sizes the lists of each workload line, which can hold millions of values.
+func (d *Detail) reserveSamples(parts []*Part, acc []lineTotals) {
+	counts := make([]int, len(acc))
+	for _, p := range parts {
+		for _, fm := range d.describeSamples(&p.Samples) {
+			counts[fm.Line]++
+		}
+	}
+	for i, n := range counts {
+		acc[i].fct, acc[i].slowdowns = make([]clock.Duration, 0, n), make([]float64, 0, n)
+	}
+}
+
+// describeSamples yields the index and the flow of each sample. Consecutive samples
+// usually belong to one flow, which it looks up once.
+func (d *Detail) describeSamples(s *Samples) iter.Seq2[int, *FlowMeta] {
+	return func(yield func(int, *FlowMeta) bool) {
+		var fm FlowMeta
+		for i, f := range s.Flow {
+			if i == 0 || f != s.Flow[i-1] {
+				fm = d.meta.Flow(f)
+			}
+			if !yield(i, &fm) {
+				return
+			}
+		}
+	}
+}
+
 // addSamples adds a device's completions to their flows and workload lines.
 func (d *Detail) addSamples(s *Samples, acc []lineTotals) {
 	if len(s.Flow) > 0 {
 		d.samples = append(d.samples, *s)
 	}
-	for i, f := range s.Flow {
-		a, start, stop, st := &d.flows[f], s.Start[i], s.End[i], s.Status[i]
-		fm := d.meta.Flow(f)
-		l := &acc[fm.Line]
+	for i, fm := range d.describeSamples(s) {
+		f, start, stop, st := s.Flow[i], s.Start[i], s.End[i], s.Status[i]
+		a, l := &d.flows[f], &acc[fm.Line]
 		if !a.seen || start < a.first {
 			a.first = start
 		}

@@ -1,11 +1,18 @@
-// Package early puts the heap on huge pages before other packages are initialised.
-// A command imports it for this side effect.
+// Package early prepares the heap before other packages are initialised. A command
+// imports it for this side effect.
 //
-// Libraries allocate several megabytes as they initialise. In a virtual machine, the
-// page faults for that memory take a third of the time to start. This package runs
-// first because it depends only on package syscall; it must stay that way.
+// Libraries allocate several megabytes as they initialise, and in a virtual machine the
+// page faults dominate the time to start. This package runs early only because it does
+// not depend on package os or fmt.
 package early
 
-import "github.com/rocemu/rocemu/actors/mem"
+import (
+	"runtime"
 
-func init() { mem.Reserve(mem.Step) }
+	"github.com/rocemu/rocemu/actors/mem"
+)
+
+func init() {
+	runtime.MemProfileRate = 0 // each sample faults in pages of the symbol table
+	mem.Reserve(mem.Step)
+}

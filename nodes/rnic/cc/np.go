@@ -70,6 +70,14 @@ func (n *NP) Mark(now clock.Time, qpn, own, peer uint32) bool {
 // entryFor returns the entry for key k, creating it on first use.
 func (n *NP) entryFor(k uint64) *lastCNP {
 	lo, hi := 0, len(n.last)
+	if hi > 1 && k >= n.last[0].key {
+		// Keys are distinct, which bounds the position. Often they are consecutive.
+		if i := k - n.last[0].key; i < uint64(hi) {
+			if hi = int(i); n.last[i].key == k {
+				return &n.last[i]
+			}
+		}
+	}
 	for lo < hi {
 		if m := int(uint(lo+hi) / 2); n.last[m].key < k {
 			lo = m + 1
