@@ -171,6 +171,7 @@ func (r *resolver) resolveRun() {
 		run.Until, run.At = plan.UntilTime, clock.Time(n.durationAt("until"))
 	}
 	run.Limit, run.Warmup, run.Workers = n.durationAt("limit"), n.durationAt("warmup"), int(n.intAt("workers"))
+	run.NoSkipping = n.textAt("skip_periods") == "false"
 	run.Memory, run.FastForward = n.sizeAt("memory"), n.quantityAt("fast_forward", percentages)
 	if run.Until == plan.UntilTime && r.root.path("run", "limit") == nil {
 		run.Limit = max(run.Limit, clock.Duration(run.At))

@@ -45,7 +45,7 @@ func (r *Report) measureCost(ctx context.Context, p *plan.Plan, e *sim.Estimate,
 	var built, warm, last reading
 	start := sim.CPUSeconds()
 	res, err := sim.Run(probing, p, sim.Options{
-		Workers: 1,
+		Workers: 1, Skipping: sim.SkipNever,
 		OnBuild: func(*sim.Fabric) error { built.cpu = sim.CPUSeconds(); return nil },
 		Sampler: sim.Every(4 * p.Settle),
 		Sample: func(_ clock.Time, f *sim.Fabric) {

@@ -24,6 +24,8 @@ func (r *Requester) writeGuards(w *snap.Writer) {
 	}
 	w.Guard(snap.Either, messages, r.postedEnd-r.next)
 	w.Guard(snap.Either, messages, r.postedEnd-r.una)
+	w.Guard(snap.Compared, r.una, r.rttSeq+1)
+	w.Guard(snap.Compared, r.una, r.awaited)
 	if oldest := r.wqeAt(0); oldest.isReadOrAtomic() {
 		w.Guard(snap.Compared, r.una, oldest.end())
 	} else {
