@@ -20,6 +20,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/rocemu/rocemu/actors/natsbus"
+	"github.com/rocemu/rocemu/coord/blob"
 	"github.com/rocemu/rocemu/coord/ledger"
 	"github.com/rocemu/rocemu/coord/pki"
 )
@@ -196,6 +197,9 @@ func (l *Local) startCoordinator(ctx context.Context) error {
 // sharedDir returns the directory of the shared blob store.
 func (l *Local) sharedDir() string { return filepath.Join(l.Dir, "blobs") }
 
+// Blobs returns the store that holds the checkpoints and results.
+func (l *Local) Blobs() blob.Store { return blob.Dir(l.sharedDir()) }
+
 // Over returns a channel that closes when a run has ended.
 func (l *Local) Over(run string) <-chan struct{} {
 	over := make(chan struct{})
@@ -236,8 +240,13 @@ func removeOrphanedDirs() {
 	}
 }
 
+// startJanitor starts the process that removes the directory if this one is killed.
+// Where there is a shell, it does the waiting, because it starts much faster than emud.
 func (l *Local) startJanitor() error {
 	c := exec.Command(l.opts.Emud, "janitor", l.Dir)
+	if shell, err := exec.LookPath("/bin/sh"); err == nil {
+		c = exec.Command(shell, "-c", `read -r line; test -d "$1" && exec "$0" janitor "$1"`, l.opts.Emud, l.Dir)
+	}
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	in, err := c.StdinPipe()
 	if err != nil {

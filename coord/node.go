@@ -258,6 +258,7 @@ func (n *Node) Run(ctx context.Context) error {
 		defer n.startMonitors()()
 	}
 	defer n.stopRunners()
+	n.heartbeatDue.raise()
 	out := ctx.Done()
 	var until <-chan time.Time
 	for {

@@ -2,10 +2,11 @@ package topology
 
 import (
 	"fmt"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/rocemu/rocemu/actors/mem"
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/nodes/leaf"
 	"github.com/rocemu/rocemu/nodes/spine"
@@ -19,6 +20,9 @@ const (
 	maxPorts   = 65000
 	psPerMM    = 5 // 5 ns per metre
 )
+
+// planBytesPerCable is the approximate size of a plan with one flow per RNIC.
+const planBytesPerCable = 1500
 
 // resolver converts a validated tree to a plan.
 type resolver struct {
@@ -68,6 +72,9 @@ func (r *resolver) buildTopology() bool {
 	s, ok := r.readShape(t)
 	if !ok {
 		return false
+	}
+	if size := int64(s.countCables()) * planBytesPerCable; size >= mem.MinReserve {
+		mem.Reserve(size)
 	}
 	r.addDevices(t, s)
 	if len(r.errs) > before {
@@ -192,9 +199,6 @@ func (r *resolver) addCable(a int32, ap int, b int32, bp int, l *linkSettings) {
 	r.plan.Cables = append(r.plan.Cables, plan.Cable{A: a, B: b, APort: ap, BPort: bp, Rate: l.rate, Delay: l.delay, LengthMM: l.lengthMM, BER: l.ber})
 	end := func(me int32, mp int, peer int32, pp int) {
 		d := &r.plan.Devices[me]
-		if d.Ports == nil && mp == 1 && d.Kind == plan.RNIC {
-			d.Ports = make([]plan.Port, 0, 1)
-		}
 		d.Ports = append(d.Ports, plan.Port{
 			Num: mp, Cable: id, Peer: peer, PeerPort: pp, Rate: l.rate, Prop: l.delay,
 			BER: l.ber, BERNum: l.berNum, Class: classOf(d.Kind, r.plan.Devices[peer].Kind),
@@ -335,7 +339,7 @@ func (r *resolver) checkPorts() {
 		if at == nil {
 			at = r.root.child("topology")
 		}
-		sort.Slice(d.Ports, func(x, y int) bool { return d.Ports[x].Num < d.Ports[y].Num })
+		slices.SortFunc(d.Ports, func(x, y plan.Port) int { return x.Num - y.Num })
 		for j := range d.Ports {
 			if d.Ports[j].Num != j+1 {
 				r.addError(at, "topology.cables", d.Name, fmt.Sprintf("ports must be numbered 1..n without gaps; port %d of %s has no cable", j+1, d.Name), "")

@@ -77,7 +77,7 @@ func TestPods(t *testing.T) {
 	}
 	for dev, want := range map[string][]uint16{"pod1-leaf1": {3, 4}, "pod1-spine2": {3, 4}, "core1": {3, 4}, "pod2-spine1": {2}, "pod2-leaf2": {2}} {
 		d := p.Device(dev)
-		if got := d.Groups[d.Route[7]]; !slices.Equal(got, want) {
+		if got := d.Groups[d.RouteTo(8, 0)]; !slices.Equal(got, want) {
 			t.Errorf("%s toward rnic8: ports %v, want %v", dev, got, want)
 		}
 	}
@@ -97,7 +97,7 @@ func TestTwoPorts(t *testing.T) {
 	if got := p.PortName(leaf.Ports[2].Peer, leaf.Ports[2].PeerPort); got != "rnic2:1" {
 		t.Errorf("leaf1:3 is cabled to %s", got)
 	}
-	if g, a := leaf.Groups[leaf.Route[1]], leaf.Groups[leaf.AltRoute[1]]; !slices.Equal(g, []uint16{3}) || !slices.Equal(a, []uint16{4}) {
+	if g, a := leaf.Groups[leaf.RouteTo(2, 0)], leaf.Groups[leaf.RouteTo(2, 1)]; !slices.Equal(g, []uint16{3}) || !slices.Equal(a, []uint16{4}) {
 		t.Errorf("routes to rnic2: %v and %v", g, a)
 	}
 }
@@ -106,7 +106,7 @@ func TestTwoPorts(t *testing.T) {
 func TestStaticRoute(t *testing.T) {
 	p := load(t, "schema: 1\ntopology:\n  spines: 2\n  leaves: 2\n  servers: 1\n  routes: [{at: leaf1, to: rnic2, via: \"leaf1:uplink2\"}]\n")
 	d := p.Device("leaf1")
-	if got := d.Groups[d.Route[1]]; !slices.Equal(got, []uint16{3}) {
+	if got := d.Groups[d.RouteTo(2, 0)]; !slices.Equal(got, []uint16{3}) {
 		t.Errorf("static route: %v", got)
 	}
 }
@@ -311,22 +311,15 @@ func TestLargeFabric(t *testing.T) {
 	t.Logf("16384 servers in %v", time.Since(begin))
 }
 
-// Switches with equal route tables share one, but a static route affects only
-// its own switch.
-func TestEqualRoutesAreOne(t *testing.T) {
-	const text = "schema: 1\ntopology:\n  spines: 3\n  leaves: 2\n  servers: 2\n"
-	same := func(p *plan.Plan, a, b string) bool { return &p.Device(a).Route[0] == &p.Device(b).Route[0] }
-	p := load(t, text)
-	if !same(p, "spine1", "spine2") || !same(p, "spine1", "spine3") || same(p, "leaf1", "leaf2") || same(p, "leaf1", "spine1") {
-		t.Error("the three spines, and they alone, must have one table")
-	}
-	p = load(t, text+"  routes: [{at: spine2, to: rnic1, via: \"spine2:2\"}]\n")
-	if !same(p, "spine1", "spine3") || same(p, "spine1", "spine2") {
-		t.Error("spine2 must have a table of its own, the others one")
+// A static route affects only its own switch and destination.
+func TestStaticRouteIsLocal(t *testing.T) {
+	p := load(t, "schema: 1\ntopology:\n  spines: 3\n  leaves: 2\n  servers: 2\n  routes: [{at: spine2, to: rnic1, via: \"spine2:2\"}]\n")
+	if d := p.Device("spine2"); !slices.Equal(d.Groups[d.RouteTo(2, 0)], []uint16{1}) {
+		t.Errorf("spine2 toward rnic2: ports %v", d.Groups[d.RouteTo(2, 0)])
 	}
 	for dev, want := range map[string]uint16{"spine1": 1, "spine2": 2, "spine3": 1} {
-		if d := p.Device(dev); !slices.Equal(d.Groups[d.Route[0]], []uint16{want}) {
-			t.Errorf("%s toward rnic1: ports %v", dev, d.Groups[d.Route[0]])
+		if d := p.Device(dev); !slices.Equal(d.Groups[d.RouteTo(1, 0)], []uint16{want}) {
+			t.Errorf("%s toward rnic1: ports %v", dev, d.Groups[d.RouteTo(1, 0)])
 		}
 	}
 }

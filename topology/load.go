@@ -114,6 +114,12 @@ func Resolve(srcs []Source, sets []string, seed *uint64, read ReadFile) (*plan.P
 	return r.plan, r.warnings, nil
 }
 
+// Preload parses the built-in tables, which the first [Resolve] would do otherwise.
+func Preload() {
+	fileSpec()
+	defaults()
+}
+
 // resolveAll runs the stages of resolution. It continues after errors as far as
 // that gives meaningful results.
 func (r *resolver) resolveAll() {

@@ -9,123 +9,124 @@ import (
 )
 
 // router computes shortest-path route groups. RNICs do not forward, and all
-// RNICs on a switch share the paths to that switch, so one breadth-first search
-// per such switch is enough.
+// RNICs on a switch share the paths to that switch. Switches with the same
+// neighbours, such as the leaves of a POD, also share one breadth-first search.
 type router struct {
-	plan     *plan.Plan
-	switches []int32
-	distance []int32 // by device: hops to the current switch
+	plan *plan.Plan
+
+	// Indexed by the device IDs of the fabric switches, which come first in a plan.
+	tables   [2][]*plan.RouteTable // by the index of the RNICs' port, then by switch
+	trunks   [][]trunk
+	distance []int32            // hops to the current switch; -1 if unreachable
+	group    []map[string]int16 // group number by encoded port list
+
+	isolated map[*plan.HostRoute]bool // hosts with a subnet of their own
 	queue    []int32
-	group    []map[string]int16 // by device: group number by encoded port list
 	key      []byte
 	ports    []uint16
 }
 
+// A trunk is a port that leads to another switch.
+type trunk struct {
+	peer int32
+	port uint16
+}
+
 func (r *resolver) buildRoutes() {
-	rt := &router{plan: r.plan, distance: make([]int32, len(r.plan.Devices)), group: make([]map[string]int16, len(r.plan.Devices))}
-	two := false
-	for i := range r.plan.Devices {
+	rt := &router{plan: r.plan, isolated: map[*plan.HostRoute]bool{}}
+	twoPorts := slices.ContainsFunc(r.plan.RNICs, func(id int32) bool { return len(r.plan.Devices[id].FabricPorts()) > 1 })
+	for i := 0; i < len(r.plan.Devices) && r.plan.Devices[i].IsFabricSwitch(); i++ {
 		d := &r.plan.Devices[i]
-		if d.Kind == plan.RNIC {
-			two = two || len(d.FabricPorts()) > 1
-			continue
+		var trunks []trunk
+		for j := range d.Ports {
+			if port := &d.Ports[j]; r.plan.Devices[port.Peer].Kind != plan.RNIC {
+				trunks = append(trunks, trunk{port.Peer, uint16(port.Num)})
+			}
 		}
-		if d.Kind == plan.ScaleUp {
-			routeCrossbar(r.plan, d)
-			continue
-		}
-		rt.switches = append(rt.switches, int32(i))
-		d.Route = make([]int16, len(r.plan.RNICs))
-		for k := range d.Route {
-			d.Route[k] = -1
-		}
-		rt.group[i] = map[string]int16{}
-	}
-	for first, members := range rt.attachedRNICs(0) {
-		rt.addRoutesTo(int32(first), members, 0)
-	}
-	if two {
-		for _, s := range rt.switches {
-			d := &r.plan.Devices[s]
-			d.AltRoute = slices.Clone(d.Route)
-		}
-		for first, members := range rt.attachedRNICs(1) {
-			rt.addRoutesTo(int32(first), members, 1)
+		rt.trunks, rt.group = append(rt.trunks, trunks), append(rt.group, map[string]int16{})
+		rt.tables[0] = append(rt.tables[0], &d.Route)
+		if twoPorts {
+			rt.tables[1] = append(rt.tables[1], &d.AltRoute)
 		}
 	}
+	rt.distance = make([]int32, len(rt.trunks))
+	rt.fillTables(0)
+	if twoPorts {
+		rt.fillTables(1)
+	}
+	routeCrossbars(r.plan)
 	r.applyStaticRoutes(rt)
-	rt.deduplicateTables()
 }
 
-// deduplicateTables makes switches with equal route tables, such as spines,
-// share one slice, which saves cache misses.
-func (rt *router) deduplicateTables() {
-	seen := map[uint64][]int16{}
-	for _, s := range rt.switches {
-		d := &rt.plan.Devices[s]
-		h := uint64(len(d.Route))
-		for _, g := range d.Route {
-			h = (h ^ uint64(uint16(g))) * 0x100000001b3
-		}
-		if t, ok := seen[h]; !ok {
-			seen[h] = d.Route
-		} else if slices.Equal(t, d.Route) {
-			d.Route = t
-		}
-	}
-}
-
-// attachedRNICs returns, for each switch, the numbers of the RNICs whose port
-// with the given index connects to it.
-func (rt *router) attachedRNICs(port int) [][]uint32 {
-	out := make([][]uint32, len(rt.plan.Devices))
+// fillTables computes the routes to the port of every RNIC that has the given index.
+// Subnet 0 holds the addresses that are attached to no switch.
+func (rt *router) fillTables(port int) {
+	members, gateways := make([][]uint32, len(rt.trunks)), []int32{}
 	for k, id := range rt.plan.RNICs {
 		if gateway, ok := leaf.GatewayOf(rt.plan, &rt.plan.Devices[id], port+1); ok {
-			out[gateway.Switch] = append(out[gateway.Switch], uint32(k+1))
+			if members[gateway.Switch] == nil {
+				gateways = append(gateways, gateway.Switch)
+			}
+			members[gateway.Switch] = append(members[gateway.Switch], uint32(k+1))
 		}
 	}
-	return out
-}
-
-// addRoutesTo sets every switch's routes to the given port of the RNICs on
-// switch s.
-func (rt *router) addRoutesTo(s int32, members []uint32, port int) {
-	if len(members) == 0 {
-		return
+	slices.Sort(gateways)
+	hosts := make([]plan.HostRoute, len(rt.plan.RNICs))
+	for _, t := range rt.tables[port] {
+		t.Hosts, t.Subnets = hosts, append(make([]int16, 0, 1+len(gateways)), plan.NoRoute)
 	}
-	rt.computeDistances(s)
-	for _, w := range rt.switches {
-		d := &rt.plan.Devices[w]
-		table := d.Route
-		if port == 1 {
-			table = d.AltRoute
-		}
-		if w == s {
-			for _, k := range members {
-				gateway, _ := leaf.GatewayOf(rt.plan, rt.plan.RNIC(k), port+1)
-				rt.ports = append(rt.ports[:0], uint16(gateway.Port))
-				table[k-1] = rt.groupOf(w)
-			}
-			continue
-		}
-		if rt.distance[w] < 0 {
-			continue
-		}
-		rt.ports = rt.ports[:0]
-		for i := range d.Ports {
-			if pd := rt.distance[d.Ports[i].Peer]; pd >= 0 && pd == rt.distance[w]-1 && rt.plan.Devices[d.Ports[i].Peer].Kind != plan.RNIC {
-				rt.ports = append(rt.ports, uint16(d.Ports[i].Num))
+	routes := make([]int16, len(rt.trunks)) // of each switch to the current gateway
+	for i, s := range gateways {
+		if i > 0 && rt.haveSameNeighbours(gateways[i-1], s) {
+			rt.redirectRoutes(routes, gateways[i-1], s)
+		} else {
+			rt.computeDistances(s)
+			for w := range routes {
+				routes[w] = rt.shortestRoute(int32(w))
 			}
 		}
-		g := rt.groupOf(w)
-		for _, k := range members {
-			table[k-1] = g
+		for w, t := range rt.tables[port] {
+			t.Subnets = append(t.Subnets, routes[w])
+		}
+		for _, k := range members[s] {
+			rt.ports = append(rt.ports[:0], uint16(rt.plan.RNIC(k).Ports[port].PeerPort))
+			hosts[k-1] = plan.HostRoute{Subnet: int32(i + 1), Group: rt.groupOf(s)}
 		}
 	}
 }
 
-// computeDistances sets the distance of every switch from s. RNICs and
-// unreachable switches get -1.
+func (rt *router) haveSameNeighbours(a, b int32) bool {
+	return slices.EqualFunc(rt.trunks[a], rt.trunks[b], func(x, y trunk) bool { return x.peer == y.peer })
+}
+
+// redirectRoutes turns the routes to switch a into those to b, which has the same
+// neighbours. The two exchange their distances, and no other distance changes.
+func (rt *router) redirectRoutes(routes []int16, a, b int32) {
+	rt.distance[a], rt.distance[b] = rt.distance[b], rt.distance[a]
+	routes[a], routes[b] = rt.shortestRoute(a), rt.shortestRoute(b)
+	for _, t := range rt.trunks[b] {
+		routes[t.peer] = rt.shortestRoute(t.peer)
+	}
+}
+
+// shortestRoute returns the entry of switch w for the subnet of the current switch.
+func (rt *router) shortestRoute(w int32) int16 {
+	switch rt.distance[w] {
+	case -1:
+		return plan.NoRoute
+	case 0:
+		return plan.Attached
+	}
+	rt.ports = rt.ports[:0]
+	for _, t := range rt.trunks[w] {
+		if rt.distance[t.peer] == rt.distance[w]-1 {
+			rt.ports = append(rt.ports, t.port)
+		}
+	}
+	return rt.groupOf(w)
+}
+
+// computeDistances makes s the current switch.
 func (rt *router) computeDistances(s int32) {
 	for i := range rt.distance {
 		rt.distance[i] = -1
@@ -134,13 +135,32 @@ func (rt *router) computeDistances(s int32) {
 	rt.queue = append(rt.queue[:0], s)
 	for i := 0; i < len(rt.queue); i++ {
 		at := rt.queue[i]
-		d := &rt.plan.Devices[at]
-		for j := range d.Ports {
-			peer := d.Ports[j].Peer
-			if rt.distance[peer] < 0 && rt.plan.Devices[peer].Kind != plan.RNIC {
-				rt.distance[peer] = rt.distance[at] + 1
-				rt.queue = append(rt.queue, peer)
+		for _, t := range rt.trunks[at] {
+			if rt.distance[t.peer] < 0 {
+				rt.distance[t.peer] = rt.distance[at] + 1
+				rt.queue = append(rt.queue, t.peer)
 			}
+		}
+	}
+}
+
+// overrideRoutes makes switch at use a group for device to and the RNICs behind it.
+func (rt *router) overrideRoutes(at, to int32, group int16) {
+	for k, id := range rt.plan.RNICs {
+		ports := rt.plan.Devices[id].FabricPorts()
+		for port := range ports {
+			if id != to && ports[port].Peer != to {
+				continue
+			}
+			table := rt.tables[port][at]
+			host := &table.Hosts[k]
+			if rt.plan.Devices[to].Kind == plan.RNIC && !rt.isolated[host] {
+				for _, t := range rt.tables[port] {
+					t.Subnets = append(t.Subnets, t.Subnets[host.Subnet])
+				}
+				host.Subnet, rt.isolated[host] = int32(len(table.Subnets)-1), true
+			}
+			table.Subnets[host.Subnet] = group
 		}
 	}
 }
@@ -183,19 +203,8 @@ func (r *resolver) applyStaticRoutes(rt *router) {
 			r.addError(orNode(n.child("to"), n), field+".to", n.textAt("to"), "must be an RNIC or a switch"+listSimilarDevices(r.plan, n.textAt("to")), suggestDevice(r.plan, n.textAt("to"), anyDevice))
 			continue
 		}
-		g, ok := r.staticGroup(rt, n, at, field)
-		if !ok {
-			continue
-		}
-		d := &r.plan.Devices[at]
-		for k, id := range r.plan.RNICs {
-			ports := r.plan.Devices[id].FabricPorts()
-			if id == to || ports[0].Peer == to {
-				d.Route[k] = g
-			}
-			if d.AltRoute != nil && (id == to || ports[len(ports)-1].Peer == to) {
-				d.AltRoute[k] = g
-			}
+		if group, ok := r.staticGroup(rt, n, at, field); ok {
+			rt.overrideRoutes(at, to, group)
 		}
 	}
 	for i := range r.plan.Devices {

@@ -88,11 +88,22 @@ pfc: {priorities: []}
 `)))
 }
 
-// routeCrossbar gives a crossbar the routes to the RNICs of its server.
-func routeCrossbar(p *plan.Plan, d *plan.Device) {
-	d.Route = slices.Repeat([]int16{-1}, len(p.RNICs))
-	for rail, k := range p.Servers[d.Server-1].RNICs {
-		d.Route[k-1] = int16(rail)
-		d.Groups = append(d.Groups, []uint16{uint16(rail + 1)})
+// routeCrossbars gives each crossbar the routes to the RNICs of its server, whose
+// number is their subnet. The tables differ only in the position of their one
+// entry, so they are overlapping slices of one array.
+func routeCrossbars(p *plan.Plan) {
+	hosts, servers := make([]plan.HostRoute, len(p.RNICs)), len(p.Servers)
+	subnets := slices.Repeat([]int16{plan.NoRoute}, 2*servers+1)
+	subnets[servers] = plan.Attached
+	for i := range p.Devices {
+		d := &p.Devices[i]
+		if d.Kind != plan.ScaleUp {
+			continue
+		}
+		d.Route = plan.RouteTable{Hosts: hosts, Subnets: subnets[servers-d.Server:][:servers+1]}
+		for rail, k := range p.Servers[d.Server-1].RNICs {
+			hosts[k-1] = plan.HostRoute{Subnet: int32(d.Server), Group: int16(rail)}
+			d.Groups = append(d.Groups, []uint16{uint16(rail + 1)})
+		}
 	}
 }

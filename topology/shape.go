@@ -107,12 +107,20 @@ func (r *resolver) checkDeviceCounts(t *node, s shape) bool {
 		r.reportConflict(t, "topology", fmt.Sprintf("%d RNICs in total; there must be at most %d RNICs and %d switches", n, maxRNICs, maxDevices/2), "",
 			citeSetting(t, "servers"), citeSetting(t, "leaves"), citeSetting(t, "spines"), citeSetting(t, "pods"))
 	}
-	leafPorts := s.servers*s.rails*s.ports/s.leavesPerSegment() + s.spines/s.planes*s.perPair
-	spinePorts := s.leaves/s.planes*s.perPair + s.cores*s.perCore
-	if max(leafPorts, spinePorts, s.pods*s.spines*s.perCore) > maxPorts {
+	if ports := s.countPorts(); slices.Max(ports[:]) > maxPorts {
 		r.addError(t, "topology", "", fmt.Sprintf("a switch would have more than %d ports", maxPorts), "")
 	}
 	return len(r.errs) == before
+}
+
+// countPorts returns the number of ports of a generated device of each kind.
+func (s shape) countPorts() [plan.Core + 1]int {
+	return [...]int{
+		plan.RNIC:  s.ports + min(s.rails-1, 1),
+		plan.Leaf:  s.servers*s.rails*s.ports/s.leavesPerSegment() + s.spines/s.planes*s.perPair,
+		plan.Spine: s.leaves/s.planes*s.perPair + s.cores*s.perCore,
+		plan.Core:  s.pods * s.spines * s.perCore,
+	}
 }
 
 // addGeneratedCables connects the generated devices. The order of the cables
@@ -122,7 +130,13 @@ func (r *resolver) addGeneratedCables(t *node, s shape) {
 	server := r.parseLink(links.child("server"), "topology.links.server")
 	uplink := r.parseLink(links.child("uplink"), "topology.links.uplink")
 	core := r.parseLink(links.child("core"), "topology.links.core")
-	r.plan.Cables = make([]plan.Cable, 0, s.countCables())
+	r.plan.Cables, r.cablePaths = make([]plan.Cable, 0, s.countCables()), make([]string, 0, s.countCables())
+	ports := s.countPorts()
+	for i := range r.plan.Devices {
+		if d := &r.plan.Devices[i]; r.deviceNodes[i] == nil {
+			d.Ports = make([]plan.Port, 0, ports[d.Kind])
+		}
+	}
 	firstSpine, firstLeaf := firstOf(r.plan, plan.Spine), firstOf(r.plan, plan.Leaf)
 	for pod := range s.pods {
 		podLeaf, podSpine := firstLeaf+pod*s.leaves, firstSpine+pod*s.spines

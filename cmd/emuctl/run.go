@@ -61,6 +61,8 @@ func (a *app) runFabric(ctx context.Context, files []string, f *runFlags) error 
 	// Tune the GC already here: loading and writing are part of the run. After a
 	// run in this process the program exits, so nothing needs restoring.
 	_, restoreGC := sim.TuneGC(1, 1)
+	early := launch.StartEarly(ctx, a.launchOptions(f))
+	defer early.Close()
 	l, err := a.prepareRun(ctx, files, f)
 	if err != nil {
 		return err
@@ -71,8 +73,12 @@ func (a *app) runFabric(ctx context.Context, files []string, f *runFlags) error 
 	}
 	execute := a.runInProcess
 	if f.Processes != "" || f.Interactive {
+		execute = func(ctx context.Context, l *loadedFabric, f *runFlags) (*result.Result, detailWriter, error) {
+			return a.runOnLocalCluster(ctx, l, f, early)
+		}
+	}
+	if f.Interactive || f.Processes != "" && l.plan.Run.Until == plan.UntilStopped {
 		restoreGC()
-		execute = a.runOnLocalCluster
 	}
 	ctx, stop := interruptible(ctx)
 	defer stop()
@@ -157,12 +163,17 @@ func (f *runFlags) classifyError(err error) error {
 	return exitError{result.ExitFailed, err}
 }
 
-// runOnLocalCluster runs the fabric under a coordinator that accepts commands.
-func (a *app) runOnLocalCluster(ctx context.Context, l *loadedFabric, f *runFlags) (*result.Result, detailWriter, error) {
-	options := launch.Options{
+func (a *app) launchOptions(f *runFlags) launch.Options {
+	return launch.Options{
 		Processes: f.Processes, NATSOnly: f.Transport == "nats", Workers: f.Workers, Interactive: f.Interactive, KillSeed: f.Kill,
-		AddedFaults: len(l.drawn), Observe: a.observeOptions(l, f), Notify: a.printNotice,
+		Notify: a.printNotice,
 	}
+}
+
+// runOnLocalCluster runs the fabric under a coordinator that accepts commands.
+func (a *app) runOnLocalCluster(ctx context.Context, l *loadedFabric, f *runFlags, early *launch.Cluster) (*result.Result, detailWriter, error) {
+	options := a.launchOptions(f)
+	options.AddedFaults, options.Observe, options.Early = len(l.drawn), a.observeOptions(l, f), early
 	if a.errTTY {
 		options.Progress = newProgress(a.err, l.plan).showCluster
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/rocemu/rocemu/coord/health"
 	"github.com/rocemu/rocemu/coord/pki"
 	"github.com/rocemu/rocemu/sim"
+	"github.com/rocemu/rocemu/topology"
 )
 
 // runNode runs a node until ctx ends and its slots are handed over.
@@ -34,6 +35,7 @@ func runNode(ctx context.Context, o *options) error {
 	if err != nil {
 		return err
 	}
+	go topology.Preload() // while the node connects
 	n, err := coord.NewNode(ctx, cfg)
 	if err != nil {
 		return err

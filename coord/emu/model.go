@@ -73,6 +73,8 @@ func (m *Model) CachePlan(run string, p *plan.Plan) {
 }
 
 func resolveSpec(s *ledger.RunSpec) (*plan.Plan, error) {
+	_, restoreGC := sim.TuneGC(0, 1)
+	defer restoreGC()
 	srcs := make([]topology.Source, 0, len(s.Files))
 	for _, f := range s.Files {
 		srcs = append(srcs, topology.Source{Name: f.Name, Text: []byte(f.Text)})

@@ -30,7 +30,10 @@ func (s *slotFabric) hostedRNICs() map[uint32]*rnic.RNIC {
 }
 
 func (s *slotFabric) listenForPrograms() (err error) {
-	if rnics := s.hostedRNICs(); len(rnics) > 0 && s.fabric.Plan.AcceptsPrograms() {
+	if !s.fabric.Plan.AcceptsPrograms() {
+		return nil
+	}
+	if rnics := s.hostedRNICs(); len(rnics) > 0 {
 		s.programs, err = attach.Listen(s.fabric.Plan, s.fabric.Engine, rnics)
 	}
 	return err

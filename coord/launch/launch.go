@@ -56,6 +56,8 @@ type Options struct {
 	Control func(context.Context, *client.Client)
 	// Notify prints a message for the user. It is called from several goroutines.
 	Notify func(format string, args ...any)
+	// Early, if set, is the result of [StartEarly] for these options.
+	Early *Cluster
 }
 
 // Run runs p to its end. Cancelling ctx stops the fabric gracefully, and Run
@@ -63,17 +65,15 @@ type Options struct {
 func Run(ctx context.Context, p *plan.Plan, o Options) (*remote.Outcome, error) {
 	submitted := *p
 	submitted.Faults = slices.Clip(p.Faults[:len(p.Faults)-o.AddedFaults])
-	model := new(emu.Model)
-	local, err := o.clusterOptions(p, model)
-	if err != nil {
-		return nil, err
-	}
-	cluster, err := coord.StartLocal(ctx, local)
-	if err != nil {
-		return nil, err
+	cluster := o.Early
+	if cluster == nil {
+		cluster = o.startCluster(ctx, p)
 	}
 	defer cluster.Close()
-	address := client.Context{NATS: cluster.URL, Creds: cluster.Seed, PID: os.Getpid()}
+	if err := cluster.await(); err != nil {
+		return nil, err
+	}
+	address := client.Context{NATS: cluster.local.URL, Creds: cluster.local.Seed, PID: os.Getpid()}
 	defer o.registerContext(address)()
 	dialer, err := address.Dialer("emuctl-run", 5*time.Second)
 	if err != nil {
@@ -91,8 +91,8 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (*remote.Outcome, error) 
 		return nil, err
 	}
 	defer observer.Close()
-	spec := o.runSpec(p, max(1, local.Processes))
-	model.CachePlan(spec.ID, &submitted)
+	spec := o.runSpec(p, cluster.members)
+	cluster.model.CachePlan(spec.ID, &submitted)
 	running, finish := context.WithCancel(context.WithoutCancel(ctx))
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
@@ -109,11 +109,51 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (*remote.Outcome, error) 
 		helpers.Go(func() { o.Control(running, c) })
 	}
 	if o.KillSeed != nil {
-		helpers.Go(func() { o.killRandomly(running, cluster) })
+		helpers.Go(func() { o.killRandomly(running, cluster.local) })
 	}
 	return run.Collect(running, remote.CollectOptions{
-		Observer: observer, Live: !o.Observe.None(), Splits: o.Observe.Files, Progress: o.Progress, Ended: cluster.Over(spec.ID),
+		Observer: observer, Live: !o.Observe.None(), Splits: o.Observe.Files, Progress: o.Progress,
+		Ended: cluster.local.Over(spec.ID), Blobs: cluster.local.Blobs(),
 	})
+}
+
+// A Cluster is a temporary cluster that may still be starting.
+type Cluster struct {
+	model   emu.Model
+	await   func() error // waits until the other fields are set
+	local   *coord.Local
+	members int
+	closed  sync.Once
+}
+
+// StartEarly starts the processes of a run while the caller loads the plan. It
+// returns nil if they depend on the plan. [Run] reports any error.
+func StartEarly(ctx context.Context, o Options) *Cluster {
+	if _, err := strconv.Atoi(o.Processes); err != nil {
+		return nil
+	}
+	return o.startCluster(ctx, nil)
+}
+
+func (o Options) startCluster(ctx context.Context, p *plan.Plan) *Cluster {
+	c := new(Cluster)
+	c.await = sync.OnceValue(func() error {
+		options, err := o.clusterOptions(p, &c.model)
+		if err == nil {
+			c.members = max(1, options.Processes)
+			c.local, err = coord.StartLocal(ctx, options)
+		}
+		return err
+	})
+	go c.await()
+	return c
+}
+
+// Close ends the cluster. It does nothing if c is nil or closed.
+func (c *Cluster) Close() {
+	if c != nil && c.await() == nil {
+		c.closed.Do(c.local.Close)
+	}
 }
 
 func (o *Options) clusterOptions(p *plan.Plan, model *emu.Model) (coord.LocalOptions, error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/coord"
+	"github.com/rocemu/rocemu/coord/blob"
 	"github.com/rocemu/rocemu/coord/emu"
 	"github.com/rocemu/rocemu/coord/ledger"
 	"github.com/rocemu/rocemu/nodes/record"
@@ -38,6 +39,8 @@ type CollectOptions struct {
 	Splits   bool                   // split the flows' completion times, for a result directory
 	Progress func(*coord.RunStatus) // called several times per second; may be nil
 	Ended    <-chan struct{}        // signals the end sooner than polling does; may be nil
+	// Blobs, if set, is a store of the cluster that this process can read directly.
+	Blobs blob.Store
 }
 
 // Outcome is a collected run. Its expectations have not been judged.
@@ -63,6 +66,8 @@ func (o *Outcome) WriteDir(path string) error {
 func (r *Run) Collect(ctx context.Context, options CollectOptions) (*Outcome, error) {
 	defer options.Observer.Close()
 	c := &collector{CollectOptions: options, run: r}
+	r.blobs = options.Blobs
+	c.annotate = sim.StartAnnotating(r.submitted)
 	pollCtx, stopPolling := context.WithCancel(ctx)
 	var poller sync.WaitGroup
 	if options.Live {
@@ -96,8 +101,9 @@ func (r *Run) Collect(ctx context.Context, options CollectOptions) (*Outcome, er
 type collector struct {
 	CollectOptions
 	run         *Run
-	merger      *emu.Merger        // nil until the number of slots is known
-	lastSampled time.Time          // when the observer last received counters
+	merger      *emu.Merger // nil until the number of slots is known
+	lastSampled time.Time   // when the observer last received counters
+	annotate    func(*result.Result, *plan.Plan)
 	finalSample *counters.Snapshot // held back until the result gives its time
 }
 
@@ -170,7 +176,7 @@ func (c *collector) assembleOutcome(ctx context.Context) (*Outcome, error) {
 		return nil, err
 	}
 	c.Observer.SetPlan(o.Plan)
-	sim.Annotate(o.Result, o.Plan)
+	c.annotate(o.Result, o.Plan)
 	c.Observer.Finish(o.Result)
 	return o, nil
 }
@@ -191,11 +197,10 @@ func (c *collector) mergeInterim(ctx context.Context, entry *ledger.Run, o *Outc
 }
 
 func (c *collector) mergeFinal(ctx context.Context, entry *ledger.Run, o *Outcome) error {
-	if err := c.feedObserver(ctx); err != nil {
-		return err
-	}
+	fed := make(chan error)
+	go func() { fed <- c.feedObserver(ctx) }()
 	parts, err := emu.Parts(entry, c.run.blobFetcher(ctx))
-	if err != nil {
+	if err := errors.Join(<-fed, err); err != nil {
 		return err
 	}
 	c.splitFlows(parts, o)

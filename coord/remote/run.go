@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rocemu/rocemu/coord"
+	"github.com/rocemu/rocemu/coord/blob"
 	"github.com/rocemu/rocemu/coord/client"
 	"github.com/rocemu/rocemu/coord/emu"
 	"github.com/rocemu/rocemu/coord/ledger"
@@ -37,6 +38,7 @@ type Run struct {
 	Start time.Time // wall time of the submission
 
 	client    *client.Client
+	blobs     blob.Store       // see CollectOptions; may be nil
 	submitted *plan.Plan       // without live faults
 	plan      *plan.Plan       // with the live faults of status
 	status    *coord.RunStatus // as of the last refresh
@@ -156,7 +158,14 @@ func (r *Run) querySlots(ctx context.Context, q slot.Query) ([]slot.Response, er
 }
 
 func (r *Run) blobFetcher(ctx context.Context) func(sum string) ([]byte, error) {
-	return func(sum string) ([]byte, error) { return r.client.Blob(ctx, sum) }
+	return func(sum string) ([]byte, error) {
+		if r.blobs != nil {
+			if b, err := r.blobs.Get(ctx, sum); err == nil {
+				return b, nil
+			}
+		}
+		return r.client.Blob(ctx, sum)
+	}
 }
 
 // readLogs feeds m with everything that the slots had logged when it was called.

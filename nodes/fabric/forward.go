@@ -43,7 +43,10 @@ func (s *Switch) decideEgress(now clock.Time, in *portState, f *wire.Frame) deci
 	if f.Len > in.mtu {
 		return decision{reason: roce.DropMTU}
 	}
-	group := s.routeGroup(f.Dst)
+	group := s.routes.Lookup(f.Dst) // inlined, unlike routeGroup
+	if group < 0 {
+		group = s.routeGroup(f.Dst)
+	}
 	if group < 0 {
 		return decision{reason: roce.DropNoRoute}
 	}

@@ -191,14 +191,23 @@ func (l *lab) addFault(text string) {
 	}
 }
 
+// hostRoutes returns a table with a subnet for each RNIC.
+func hostRoutes(groups ...int16) plan.RouteTable {
+	t := plan.RouteTable{Subnets: groups}
+	for k := range groups {
+		t.Hosts = append(t.Hosts, plan.HostRoute{Subnet: int32(k)})
+	}
+	return t
+}
+
 // route fills Route and Groups by breadth-first search from every host.
 func (l *lab) route() {
 	for i := range l.plan.Devices {
 		d := &l.plan.Devices[i]
-		if d.Switch == nil || d.Route != nil {
+		if d.Switch == nil || d.Route.Hosts != nil {
 			continue
 		}
-		d.Route = make([]int16, len(l.plan.RNICs))
+		d.Route = hostRoutes(make([]int16, len(l.plan.RNICs))...)
 		for k, h := range l.plan.RNICs {
 			dist := l.distances(h)
 			var g []uint16
@@ -207,7 +216,7 @@ func (l *lab) route() {
 					g = append(g, uint16(p+1))
 				}
 			}
-			d.Route[k] = int16(len(d.Groups))
+			d.Route.Subnets[k] = int16(len(d.Groups))
 			d.Groups = append(d.Groups, g)
 		}
 	}

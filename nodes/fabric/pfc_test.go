@@ -309,8 +309,8 @@ func ring(t testing.TB, closed bool) *lab {
 	}
 	for i := range names {
 		d := l.dev(names[i])
-		d.Route = []int16{1, 1, 1, 1}
-		d.Route[i] = 0
+		d.Route = hostRoutes(1, 1, 1, 1)
+		d.Route.Subnets[i] = 0
 		cw := 0
 		for p := range d.Ports {
 			if d.Ports[p].Peer == l.dev(names[(i+1)%4]).ID {

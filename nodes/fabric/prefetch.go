@@ -92,7 +92,10 @@ func (s *Switch) prefetchNextArrival(in *actors.Inbox) {
 	if f == nil {
 		return
 	}
-	group := s.routeGroup(f.Dst)
+	group := s.routes.Lookup(f.Dst) // inlined, unlike routeGroup
+	if group < 0 {
+		group = s.routeGroup(f.Dst)
+	}
 	if group < 0 || !s.prefetched.groups.add(uint(group)) {
 		return
 	}

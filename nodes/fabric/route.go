@@ -12,13 +12,10 @@ import (
 // routeGroup returns the route group for a destination, or -1 if there is none. A
 // group is a set of equal-cost egress ports, its members.
 func (s *Switch) routeGroup(dst uint32) int {
-	if k := uint(dst - 1); k < uint(len(s.routes)) {
-		return int(s.routes[k])
+	if dst&wire.AltPathBit != 0 && s.config.AltRoute.Hosts != nil {
+		return int(s.config.RouteTo(dst&^wire.AltPathBit, 1))
 	}
-	if k := uint(dst&^wire.AltPathBit - 1); dst&wire.AltPathBit != 0 && k < uint(len(s.config.AltRoute)) {
-		return int(s.config.AltRoute[k])
-	}
-	return -1
+	return s.routes.Lookup(dst)
 }
 
 func (s *Switch) isFlooded(group int) bool { return s.config.Floods != nil && s.config.Floods[group] }
@@ -77,11 +74,11 @@ func (s *Switch) updateDetours() {
 	if len(withdrawn) == 0 {
 		return
 	}
-	s.detours = make([][2][]uint16, len(s.routes))
+	s.detours = make([][2][]uint16, len(s.routes.Hosts))
 	for i := range s.detours {
 		rnic := s.plan.RNIC(uint32(i + 1))
 		s.detours[i][0] = s.findDetour(rnic, 0, withdrawn)
-		if s.config.AltRoute != nil {
+		if s.config.AltRoute.Hosts != nil {
 			s.detours[i][1] = s.findDetour(rnic, 1, withdrawn)
 		}
 	}

@@ -24,7 +24,7 @@ type Switch struct {
 	out    *actors.Outbox // valid during Advance
 
 	// Routing; see route.go. Members are port numbers.
-	routes      []int16       // route group for each RNIC number - 1; -1 if unreachable
+	routes      plan.RouteTable
 	liveMembers [][]uint16    // usable members of each group
 	fixedEgress []uint16      // cached choice for each group; 0 if it depends on the frame
 	detours     [][2][]uint16 // by RNIC number - 1 and port index: the members left after withdrawals

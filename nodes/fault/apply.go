@@ -79,10 +79,10 @@ func (d *Device) inBlackhole(st *faultState, f *wire.Frame) bool {
 
 // groupSize returns the size of the ECMP group toward RNIC number dst.
 func (d *Device) groupSize(dst uint32) int {
-	if dst == 0 || int(dst) > len(d.dev.Route) || d.dev.Route[dst-1] < 0 {
-		return 0
+	if group := d.dev.Route.Lookup(dst); group >= 0 {
+		return len(d.dev.Groups[group])
 	}
-	return len(d.dev.Groups[d.dev.Route[dst-1]])
+	return 0
 }
 
 // applyEffect modifies f or v according to the kind of st.

@@ -28,7 +28,7 @@ func TestLeafIsTheGatewayOfItsServers(t *testing.T) {
 		t.Error("a port that does not exist has a gateway")
 	}
 	for d, want := range map[*plan.Device][]uint16{own: {2}, other: {3, 4}} {
-		if got := d.Groups[d.Route[rnic.Num-1]]; !slices.Equal(got, want) {
+		if got := d.Groups[d.RouteTo(uint32(rnic.Num), 0)]; !slices.Equal(got, want) {
 			t.Errorf("%s reaches rnic4 through ports %v, want %v", d.Name, got, want)
 		}
 	}

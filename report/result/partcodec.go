@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"math/bits"
 	"reflect"
 	"slices"
 	"strings"
+	"unsafe"
 )
 
 // Parts cross the network in a compact binary encoding without field names.
@@ -18,7 +20,8 @@ import (
 // EncodeParts returns the canonical encoding of parts.
 func EncodeParts(parts []*Part) ([]byte, error) {
 	shape := newTypeCodec(partType)
-	b := binary.BigEndian.AppendUint64(nil, shape.fingerprint)
+	const typicalSize = 320 // of an RNIC and its switch port
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, typicalSize*len(parts)), shape.fingerprint)
 	b = binary.AppendUvarint(b, uint64(len(parts)))
 	for _, p := range parts {
 		b = shape.appendValue(b, reflect.ValueOf(p).Elem())
@@ -52,10 +55,12 @@ var partType = reflect.TypeFor[Part]()
 // A typeCodec encodes and decodes the values of one type.
 type typeCodec struct {
 	typ         reflect.Type
-	elem        *typeCodec   // for an array, slice, map or pointer
-	fields      []*typeCodec // for a struct
-	minSize     int          // size of the shortest encoding in bytes
-	fingerprint uint64       // hash of all field names and kinds
+	elem        *typeCodec    // for an array, slice, map or pointer
+	fields      []*typeCodec  // for a struct
+	words       int           // if the type consists only of 64-bit integers, their number
+	key, item   reflect.Value // scratch space for a map
+	minSize     int           // size of the shortest encoding in bytes
+	fingerprint uint64        // hash of all field names and kinds
 }
 
 // newTypeCodec builds the codec for t. This takes about 0.1 ms for a Part, so it is
@@ -83,13 +88,70 @@ func newTypeCodec(t reflect.Type) *typeCodec {
 	default:
 		panic("result: cannot encode a field of type " + t.String())
 	}
+	if t.Kind() == reflect.Map {
+		f.key, f.item = reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()
+	}
+	if f.hasOnlyWords() && t.Size() > 8 {
+		f.words = int(t.Size() / 8)
+		f.minSize = (f.words + 7) / 8
+		fmt.Fprint(h, " words")
+	}
 	f.fingerprint = h.Sum64()
 	return f
 }
 
+func (f *typeCodec) hasOnlyWords() bool {
+	switch f.typ.Kind() {
+	case reflect.Struct:
+		return !slices.ContainsFunc(f.fields, func(x *typeCodec) bool { return !x.hasOnlyWords() })
+	case reflect.Array:
+		return f.elem.hasOnlyWords()
+	case reflect.Int, reflect.Int64, reflect.Uint64:
+		return f.typ.Size() == 8
+	}
+	return false
+}
+
+func (f *typeCodec) wordsOf(v reflect.Value) []uint64 {
+	return unsafe.Slice((*uint64)(unsafe.Pointer(v.UnsafeAddr())), f.words)
+}
+
+// appendWords appends counters, most of which are zero. Each group of eight starts
+// with a mask of those that follow.
+func appendWords(b []byte, words []uint64) []byte {
+	mask := 0
+	for i, word := range words {
+		if i%8 == 0 {
+			mask, b = len(b), append(b, 0)
+		}
+		if word != 0 {
+			b[mask] |= 1 << (i % 8)
+			b = binary.AppendUvarint(b, word)
+		}
+	}
+	return b
+}
+
+// readWords reverses appendWords. The words must be zero.
+func (r *partReader) readWords(words []uint64) {
+	for group := range slices.Chunk(words, 8) {
+		if len(r.rest) == 0 || bits.Len8(r.rest[0]) > len(group) {
+			r.consumeOrFail(0)
+			return
+		}
+		mask := r.rest[0]
+		for r.rest = r.rest[1:]; mask != 0; mask &= mask - 1 {
+			group[bits.TrailingZeros8(mask)] = r.readUint()
+		}
+	}
+}
+
 // appendValue appends the encoding of v. Nil and empty collections are distinguished.
 func (f *typeCodec) appendValue(b []byte, v reflect.Value) []byte {
-	switch f.typ.Kind() {
+	if f.words > 0 {
+		return appendWords(b, f.wordsOf(v))
+	}
+	switch v.Kind() {
 	case reflect.Struct:
 		for i, x := range f.fields {
 			b = x.appendValue(b, v.Field(i))
@@ -125,10 +187,19 @@ func (f *typeCodec) appendNonNil(b []byte, v reflect.Value) []byte {
 	if f.typ.Kind() == reflect.Slice {
 		return f.appendItems(b, v)
 	}
+	if v.Len() <= 1 { // the common case needs no sorting
+		for it := v.MapRange(); it.Next(); {
+			f.key.SetIterKey(it)
+			f.item.SetIterValue(it)
+			b = f.elem.appendValue(appendString(b, f.key.String()), f.item)
+		}
+		return b
+	}
 	keys := v.MapKeys()
 	slices.SortFunc(keys, func(x, y reflect.Value) int { return strings.Compare(x.String(), y.String()) })
 	for _, k := range keys {
-		b = f.elem.appendValue(appendString(b, k.String()), v.MapIndex(k))
+		f.item.Set(v.MapIndex(k))
+		b = f.elem.appendValue(appendString(b, k.String()), f.item)
 	}
 	return b
 }
@@ -146,7 +217,11 @@ func appendString(b []byte, s string) []byte {
 
 // readValue decodes the next value into v.
 func (f *typeCodec) readValue(r *partReader, v reflect.Value) {
-	switch f.typ.Kind() {
+	if f.words > 0 {
+		r.readWords(f.wordsOf(v))
+		return
+	}
+	switch v.Kind() {
 	case reflect.Struct:
 		for i, x := range f.fields {
 			x.readValue(r, v.Field(i))
@@ -197,9 +272,10 @@ func (f *typeCodec) readMap(r *partReader, v reflect.Value) {
 	}
 	v.Set(reflect.MakeMapWithSize(f.typ, n))
 	for range n {
-		key, x := reflect.ValueOf(r.readString()), reflect.New(f.typ.Elem()).Elem()
-		f.elem.readValue(r, x)
-		v.SetMapIndex(key, x)
+		f.key.SetString(r.readString())
+		f.item.SetZero()
+		f.elem.readValue(r, f.item)
+		v.SetMapIndex(f.key, f.item)
 	}
 }
 

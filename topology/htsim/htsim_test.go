@@ -95,8 +95,8 @@ func TestThreeTiers(t *testing.T) {
 			}
 		}
 	}
-	if d := p.Device("tor0"); len(d.Groups[d.Route[15]]) != 2 {
-		t.Errorf("tor0 has %d paths to h15, want 2", len(d.Groups[d.Route[15]]))
+	if d := p.Device("tor0"); len(d.Groups[d.RouteTo(16, 0)]) != 2 {
+		t.Errorf("tor0 has %d paths to h15, want 2", len(d.Groups[d.RouteTo(16, 0)]))
 	}
 }
 

@@ -109,19 +109,17 @@ type Device struct {
 	Num    int // number among the devices of its kind, from 1
 	Pod    int // from 1; 0 for cores
 	Rack   int32
-	Server int    // number of the server that holds an RNIC or crossbar, from 1; otherwise 0
-	Rail   int    // an RNIC's index in Server.RNICs
-	Ports  []Port // indexed by port number - 1
-	// Route[k-1] is the index in Groups of the route to RNIC number k, or -1 if
-	// there is none. It is nil on an RNIC.
-	Route  []int16
+	Server int        // number of the server that holds an RNIC or crossbar, from 1; otherwise 0
+	Rail   int        // an RNIC's index in Server.RNICs
+	Ports  []Port     // indexed by port number - 1
+	Route  RouteTable // empty on an RNIC
 	Groups [][]uint16 // ECMP groups: egress port numbers in ascending order
 	// Floods[g] is set if group g floods to every port except the ingress port.
 	// It is nil if no group does.
 	Floods []bool
 	// AltRoute is like Route for the address of each RNIC's second port. It is
-	// nil if no RNIC has two fabric ports.
-	AltRoute []int16
+	// empty if no RNIC has two fabric ports.
+	AltRoute RouteTable
 	Switch   *Switch // nil on an RNIC
 	NIC      *NIC    // nil on a switch
 	Addr     uint32  // IPv4 address of an RNIC; 0 on a switch

@@ -2,18 +2,6 @@ package plan
 
 import "slices"
 
-// RouteTo returns the index in d.Groups of the route to the port of RNIC k that
-// has the given index, or -1 if there is none.
-func (d *Device) RouteTo(k uint32, port uint8) int16 {
-	switch {
-	case port == 1 && d.AltRoute != nil:
-		return d.AltRoute[k-1]
-	case d.Route != nil:
-		return d.Route[k-1]
-	}
-	return -1
-}
-
 // A CableEnd is a port of a device. Port 0 means all of its ports.
 type CableEnd struct {
 	Dev  int32

@@ -119,6 +119,9 @@ func newTracer(p *plan.Plan) *tracer {
 // haveSameRoutes reports whether every switch before the last one routes to a and
 // b alike. The plan lists those switches before the RNICs.
 func (t *tracer) haveSameRoutes(a, b address, last int32) bool {
+	if d := &t.plan.Devices[last]; a.subnetsAt(d) == b.subnetsAt(d) {
+		return true
+	}
 	for id := range t.plan.RNICs[0] {
 		if d := &t.plan.Devices[id]; id != last && a.routeAt(d) != b.routeAt(d) {
 			return false

@@ -24,7 +24,7 @@ workload: [{name: w, pattern: all-to-all, size: 1MB}]`))
 	var walk func(out *plan.Port, to uint32, fraction float64)
 	walk = func(out *plan.Port, to uint32, fraction float64) {
 		if d := &p.Devices[out.Peer]; d.Switch != nil {
-			group := d.Route[to-1]
+			group := d.RouteTo(to, 0)
 			want[[3]int{int(d.ID), out.PeerPort, int(group)}] += fraction
 			for _, num := range d.Groups[group] {
 				walk(&d.Ports[num-1], to, fraction/float64(len(d.Groups[group])))

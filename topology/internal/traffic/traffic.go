@@ -153,3 +153,12 @@ func offeredRates(p *plan.Plan, flows []*plan.Flow) []float64 {
 	}
 	return rates
 }
+
+// subnetsAt returns the entries of d's tables on which the route to a depends.
+func (a address) subnetsAt(d *plan.Device) (subnets [2]int32) {
+	subnets[0] = d.Route.Hosts[a>>1-1].Subnet
+	if a&1 != 0 {
+		subnets[1] = d.AltRoute.Hosts[a>>1-1].Subnet
+	}
+	return subnets
+}
