@@ -6,6 +6,8 @@ import "unsafe"
 // filling a large buffer several times cheaper.
 func MakeHuge(n int) []byte {
 	b := make([]byte, n)
-	adviseHugePages(uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(n), false)
+	if n >= 2<<20 {
+		adviseHugePages(uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(n), false)
+	}
 	return b
 }
