@@ -292,20 +292,23 @@ func describeHotQueues(r *result.Result) string {
 		mark int64
 		text string
 	}
-	var all []hot
+	const shown = 3
+	var top []hot
 	for dev, s := range r.Switches {
 		for num, p := range s.Ports {
 			for q, c := range p.Queue {
-				if c.Watermark > 0 {
-					all = append(all, hot{c.Watermark, fmt.Sprintf("%s:%s queue %s (%s)", dev, num, q, result.Bytes(c.Watermark))})
+				if c.Watermark <= 0 || len(top) == shown && c.Watermark < top[shown-1].mark {
+					continue
 				}
+				top = append(top, hot{c.Watermark, fmt.Sprintf("%s:%s queue %s (%s)", dev, num, q, result.Bytes(c.Watermark))})
+				slices.SortFunc(top, func(a, b hot) int { return cmp.Or(cmp.Compare(b.mark, a.mark), cmp.Compare(a.text, b.text)) })
+				top = top[:min(len(top), shown)]
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b hot) int { return cmp.Or(cmp.Compare(b.mark, a.mark), cmp.Compare(a.text, b.text)) })
 	var out []string
-	for i := range min(len(all), 3) {
-		out = append(out, all[i].text)
+	for _, h := range top {
+		out = append(out, h.text)
 	}
 	return strings.Join(out, ", ")
 }

@@ -204,7 +204,7 @@ func runningBytes(p *plan.Plan, hosted func(dev int32) bool) int64 {
 		switch {
 		case hosted != nil && !hosted(int32(i)):
 		case d.Switch != nil:
-			n += int64(len(d.Ports))*memPort + 4*int64(len(p.RNICs))
+			n += int64(len(d.Ports)) * memPort
 		default:
 			n += perRNIC
 		}

@@ -36,6 +36,7 @@ func Meta(pl *plan.Plan) *result.Meta {
 			Start: f.Start, Waits: f.Waits != nil, Ideal: ideal[id], Datagrams: datagrams,
 		}
 	}
+	m.Links = make([]result.Link, 0, 2*len(pl.Cables))
 	for i := range pl.Devices {
 		d := &pl.Devices[i]
 		for p := range d.Ports {

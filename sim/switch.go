@@ -27,9 +27,9 @@ func (s *switchNode) TakeRecords(dst []record.Record) []record.Record {
 // Fill writes the switch's part of the result, as of end. If the switch's
 // accounting is inconsistent, it adds a finding that fails the run.
 func (s *switchNode) Fill(p *result.Part, end clock.Time) {
-	out := &result.SwitchCounters{Ports: map[string]*result.PortCounters{}, Pools: map[string]*result.PoolCounters{}}
+	out := &result.SwitchCounters{Ports: make(map[string]*result.PortCounters, len(s.dev.Ports)), Pools: map[string]*result.PoolCounters{}}
 	p.Switch, p.Datagrams = out, s.Datagrams().Flows()
-	p.Drops = *s.Drops()
+	p.Drops, p.Links = *s.Drops(), make([]result.LinkCounts, 0, len(s.dev.Ports))
 	for i := range s.dev.Ports {
 		pp := &s.dev.Ports[i]
 		c := s.Counters(pp.Num)

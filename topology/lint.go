@@ -66,7 +66,7 @@ func formatFix(sets ...string) string {
 // many places is reported once, with a count.
 func Lint(p *plan.Plan) []Finding {
 	p = p.WithoutRecordings() // programs choose their own settings
-	l := &linter{plan: p, byCause: map[cause]*problem{}, values: map[string]fixValue{}}
+	l := &linter{plan: p, byCause: map[cause]*problem{}, values: map[string]fixValue{}, pfcPaths: map[portPlace]string{}}
 	l.checkHeadroom()
 	l.checkQuanta()
 	l.checkPFCPeers()
@@ -102,6 +102,7 @@ type linter struct {
 	values map[string]fixValue
 
 	pfcPeers map[string][]pfcSetting // see fixPriorities
+	pfcPaths map[portPlace]string    // cache of pfcSettingOf
 }
 
 // cause identifies occurrences that are reported as one finding.

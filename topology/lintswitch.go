@@ -116,7 +116,11 @@ type pfcSetting struct {
 }
 
 func (l *linter) pfcSettingOf(d *plan.Device, port *plan.Port) pfcSetting {
-	return pfcSetting{locateSetting(l.plan, d, port, "pfc.priorities").path, pfcMask(port)}
+	place := placeOf(l.plan, d, port)
+	if l.pfcPaths[place] == "" {
+		l.pfcPaths[place] = locateSetting(l.plan, d, port, "pfc.priorities").path
+	}
+	return pfcSetting{l.pfcPaths[place], pfcMask(port)}
 }
 
 // fixPriorities proposes the same lossless priorities, including extra, for a

@@ -37,6 +37,26 @@ func locateSetting(p *plan.Plan, d *plan.Device, port *plan.Port, key string) lo
 	return location{path: path}
 }
 
+// A portPlace is shared by the ports for which locateSetting gives the same result.
+type portPlace struct {
+	device *plan.Device // nil if it has no layer of its own
+	kind   plan.Kind
+	class  plan.PortClass
+	num    int
+}
+
+func placeOf(p *plan.Plan, d *plan.Device, port *plan.Port) portPlace {
+	section := "switches"
+	if d.Kind == plan.RNIC {
+		section = "rnics"
+	}
+	place := portPlace{kind: d.Kind, class: port.Class, num: port.Num}
+	if sourceTree(p).path(section, "devices", d.Name) != nil {
+		place.device = d
+	}
+	return place
+}
+
 // layersOf returns the paths of the layers that apply to a device, most specific first.
 func layersOf(d *plan.Device) []string {
 	if d.Kind == plan.RNIC {

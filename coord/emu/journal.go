@@ -43,7 +43,9 @@ const (
 	maxChunkSize = 64 << 20  // limit on decompression
 )
 
-var compressor, _ = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true))
+// The default window would make the first chunk allocate 8 MB.
+var compressor, _ = zstd.NewWriter(nil, zstd.WithWindowSize(chunkSize),
+	zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true))
 
 // chunk holds the compressed entries numbered from..to.
 type chunk struct {

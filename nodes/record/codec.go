@@ -3,6 +3,7 @@ package record
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/rocemu/rocemu/clock"
 )
@@ -39,7 +40,7 @@ func DecodeBatch(dst []Record, b []byte) ([]Record, []byte, error) {
 	if k <= 0 || n > uint64(len(b)/minRecordSize) {
 		return dst, nil, errBatch
 	}
-	b = b[k:]
+	b, dst = b[k:], slices.Grow(dst, int(n))
 	last := clock.Time(0)
 	for range n {
 		var r Record

@@ -105,7 +105,7 @@ func Merge(parts []*Part, meta *Meta, end End, eng Engine, digest string) *Resul
 		VirtualNS: NS(end.At), Digest: digest, Engine: eng,
 		Totals:    Totals{DropsByReason: map[string]uint64{}},
 		Flows:     map[string]*FlowLine{},
-		RNICs:     map[string]*RNICCounters{},
+		RNICs:     make(map[string]*RNICCounters, len(parts)),
 		Switches:  map[string]*SwitchCounters{},
 		Deadlocks: []Deadlock{}, Findings: []Finding{}, Traces: []Trace{},
 		Faults: meta.Faults,
@@ -222,30 +222,17 @@ func addPorts(t *Totals, s *SwitchCounters) {
 // checkConservation checks that every link and device accounts for all its frames.
 // It describes the first violation, or returns "".
 func checkConservation(parts []*Part, links []Link) string {
-	type end struct {
-		dev  string
-		port int
-	}
-	at := map[end]*LinkCounts{}
+	ports := make(map[string][]LinkCounts, len(parts))
 	for _, p := range parts {
-		for i := range p.Links {
-			at[end{p.Device, p.Links[i].Port}] = &p.Links[i]
-		}
+		ports[p.Device] = p.Links
 		b := &p.Balance
 		if b.In.Plus(b.Originated) != b.Out.Plus(b.Consumed).Plus(b.Dropped).Plus(b.Stored) {
 			return fmt.Sprintf("frames not conserved in %s: in %v + originated %v != out %v + consumed %v + dropped %v + stored %v",
 				p.Device, b.In, b.Originated, b.Out, b.Consumed, b.Dropped, b.Stored)
 		}
 	}
-	var zero LinkCounts
 	for _, l := range links {
-		tx, rx := at[end{l.From, l.FromPort}], at[end{l.To, l.ToPort}]
-		if tx == nil {
-			tx = &zero
-		}
-		if rx == nil {
-			rx = &zero
-		}
+		tx, rx := findPort(ports[l.From], l.FromPort), findPort(ports[l.To], l.ToPort)
 		flight := rx.InFlight.Plus(tx.HeldOut).Plus(rx.HeldIn)
 		if tx.Sent.Plus(tx.Injected).Plus(rx.RxInjected) != tx.Lost.Plus(rx.Delivered).Plus(rx.RxDropped).Plus(flight) {
 			return fmt.Sprintf("frames not conserved on %s:%d -> %s:%d: sent %v + injected %v != lost %v + delivered %v + dropped on arrival %v + in flight %v",
@@ -253,4 +240,15 @@ func checkConservation(parts []*Part, links []Link) string {
 		}
 	}
 	return ""
+}
+
+// findPort returns the counts of a port, or zeros if it has none.
+func findPort(links []LinkCounts, port int) *LinkCounts {
+	if i := port - 1; uint(i) < uint(len(links)) && links[i].Port == port {
+		return &links[i]
+	}
+	if i := slices.IndexFunc(links, func(l LinkCounts) bool { return l.Port == port }); i >= 0 {
+		return &links[i]
+	}
+	return new(LinkCounts)
 }

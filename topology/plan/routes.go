@@ -4,8 +4,8 @@ package plan
 // switch, it has an entry per subnet rather than per host, so the tables of 100,000
 // RNICs take megabytes. The zero value has no routes.
 type RouteTable struct {
-	Hosts   []HostRoute  // by RNIC number - 1; shared between switches
-	Subnets []int16 // an index in Device.Groups, NoRoute or Attached
+	Hosts   []HostRoute // by RNIC number - 1; shared between switches
+	Subnets []int16     // an index in Device.Groups, NoRoute or Attached
 }
 
 // A HostRoute locates one address of an RNIC. The addresses in a subnet are attached to

@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/rocemu/rocemu/nodes/roce"
@@ -24,17 +25,31 @@ type TurnKey struct {
 	Group int16  // index into Device.Groups; -1 if there is no route
 }
 
-// Trace returns the turns that the flows of one phase take, indexed by device.
+// Trace yields each device's ID and the turns that the flows of one phase take there.
+// It reuses the slice.
+//
 // Flows of one class to RNICs with the same routes share a single walk, so the
 // cost does not grow with the product of flows and paths.
-func Trace(p *plan.Plan, flows []*plan.Flow) [][]Turn {
+func Trace(p *plan.Plan, flows []*plan.Flow) iter.Seq2[int, []Turn] {
 	t := newTracer(p)
 	t.addFlows(flows)
-	t.reserveTurns()
 	for _, b := range t.bundles {
 		t.walkBundle(b)
 	}
-	return t.turns
+	return func(yield func(int, []Turn) bool) {
+		var all volumes[turnID]
+		var turns []Turn
+		for id := range t.switches {
+			t.gatherTurns(id, &all)
+			turns = turns[:0]
+			for i, key := range all.keys {
+				turns = append(turns, Turn{TurnKey{t.classes[key.class], key.in, key.group}, all.sums[i]})
+			}
+			if !yield(id, turns) {
+				return
+			}
+		}
+	}
 }
 
 // bundle is the traffic of one class toward RNICs with the same routes.
@@ -63,16 +78,35 @@ type volumes[K comparable] struct {
 	sums  []Volume
 }
 
+// minIndexed is the number of keys from which a map beats a linear search.
+const minIndexed = 64
+
 func (s *volumes[K]) add(key K, v Volume) {
-	if i, ok := s.index[key]; ok {
+	i, ok := s.index[key]
+	if len(s.keys) < minIndexed {
+		i = slices.Index(s.keys, key)
+		ok = i >= 0
+	}
+	if ok {
 		s.sums[i].add(v)
+		return
+	}
+	if s.keys, s.sums = append(s.keys, key), append(s.sums, v); len(s.keys) < minIndexed {
 		return
 	}
 	if s.index == nil {
 		s.index = map[K]int{}
 	}
-	s.index[key] = len(s.keys)
-	s.keys, s.sums = append(s.keys, key), append(s.sums, v)
+	for i := len(s.index); i < len(s.keys); i++ {
+		s.index[s.keys[i]] = i
+	}
+}
+
+func (s *volumes[K]) reset() {
+	if len(s.index) > 0 {
+		clear(s.index)
+	}
+	s.keys, s.sums = s.keys[:0], s.sums[:0]
 }
 
 // classID is an index into tracer.classes.
@@ -93,14 +127,28 @@ type tracer struct {
 	bundles        []*bundle
 	bundleByKey    map[bundleKey]*bundle
 
-	turns     [][]Turn           // by device
-	turnIndex []map[turnID]int32 // by device: index into turns
+	switches []switchTraffic // by device
+}
+
+// switchTraffic is the traffic that reaches one switch.
+type switchTraffic struct {
+	turns      volumes[turnID]
+	deliveries []delivery
+}
+
+// A delivery is a bundle at one port of its last switch. It stands for a turn per
+// destination. These are most of all turns, so they are listed for one switch at a time.
+type delivery struct {
+	bundle *bundle
+	volume Volume
+	in     uint16
+	after  int // number of turns that precede it
 }
 
 func newTracer(p *plan.Plan) *tracer {
 	t := &tracer{
 		plan: p, representative: make([]address, countAddresses(p)), bundleByKey: map[bundleKey]*bundle{},
-		turns: make([][]Turn, len(p.Devices)), turnIndex: make([]map[turnID]int32, len(p.Devices)),
+		switches: make([]switchTraffic, len(p.Devices)),
 	}
 	previous := map[int32]address{} // by last switch
 	for _, id := range p.RNICs {
@@ -189,27 +237,6 @@ func (t *tracer) addDemand(f *plan.Flow, class Class, rate float64) {
 	b.total.add(v)
 }
 
-// reserveTurns sizes the tables of the leaves, which hold most turns: one per
-// source, and one per destination and uplink. Growing them would dominate a trace.
-func (t *tracer) reserveTurns() {
-	sinks := map[int32]int{} // by last switch
-	for _, b := range t.bundles {
-		sinks[t.lastSwitch(b.destination)] += len(b.sinks.keys)
-	}
-	for id, n := range sinks {
-		if id < 0 || t.turnIndex[id] != nil {
-			continue
-		}
-		size, ports := n, t.plan.Devices[id].Ports
-		for i := range ports {
-			if ports[i].Class == plan.ClassUplink {
-				size += n
-			}
-		}
-		t.turns[id], t.turnIndex[id] = make([]Turn, 0, size), make(map[turnID]int32, size)
-	}
-}
-
 // walkBundle moves a bundle through the fabric one hop at a time. Traffic that
 // meets at a switch continues as one volume.
 func (t *tracer) walkBundle(b *bundle) {
@@ -220,7 +247,8 @@ func (t *tracer) walkBundle(b *bundle) {
 		for i, at := range arrivals {
 			switch {
 			case at.device == last:
-				t.deliverBundle(b, at, sums[i])
+				s := &t.switches[last]
+				s.deliveries = append(s.deliveries, delivery{b, sums[i], at.port, len(s.turns.keys)})
 			case t.plan.Devices[at.device].Switch != nil:
 				t.addTurn(at, b.class, b.destination, sums[i])
 				switches.add(at.device, sums[i])
@@ -244,26 +272,29 @@ func (t *tracer) walkBundle(b *bundle) {
 	}
 }
 
-// deliverBundle divides traffic that reaches the last switch among the
-// destinations of its bundle.
-func (t *tracer) deliverBundle(b *bundle, at arrival, v Volume) {
-	for i, to := range b.sinks.keys {
-		t.addTurn(at, b.class, to, b.sinks.sums[i].scaledBy(v.Rate/max(b.total.Rate, 1), v.Flows/b.total.Flows))
+// gatherTurns sets all to the turns of a switch, in order of discovery. It divides
+// each delivery among the destinations of its bundle.
+func (t *tracer) gatherTurns(id int, all *volumes[turnID]) {
+	all.reset()
+	s, copied := &t.switches[id], 0
+	copyTurns := func(end int) {
+		for ; copied < end; copied++ {
+			all.add(s.turns.keys[copied], s.turns.sums[copied])
+		}
 	}
+	for _, d := range s.deliveries {
+		copyTurns(d.after)
+		b := d.bundle
+		rate, flows := d.volume.Rate/max(b.total.Rate, 1), d.volume.Flows/b.total.Flows
+		for i, to := range b.sinks.keys {
+			all.add(turnID{b.class, d.in, to.routeAt(&t.plan.Devices[id])}, b.sinks.sums[i].scaledBy(rate, flows))
+		}
+	}
+	copyTurns(len(s.turns.keys))
 }
 
 func (t *tracer) addTurn(at arrival, class classID, to address, v Volume) {
-	id := at.device
-	key := turnID{class, at.port, to.routeAt(&t.plan.Devices[id])}
-	if i, ok := t.turnIndex[id][key]; ok {
-		t.turns[id][i].add(v)
-		return
-	}
-	if t.turnIndex[id] == nil {
-		t.turnIndex[id] = map[turnID]int32{}
-	}
-	t.turnIndex[id][key] = int32(len(t.turns[id]))
-	t.turns[id] = append(t.turns[id], Turn{TurnKey{t.classes[class], key.in, key.group}, v})
+	t.switches[at.device].turns.add(turnID{class, at.port, to.routeAt(&t.plan.Devices[at.device])}, v)
 }
 
 // internClass returns the ID of c, and assigns one on first use.

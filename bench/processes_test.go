@@ -1,0 +1,70 @@
+package bench
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// BenchmarkProcesses times the whole command with two processes, and in turn two
+// independent runs of half the fabric side by side. The ratio of their medians is 1
+// if distribution costs nothing. $EMUCTL names a build to use instead of a new one.
+func BenchmarkProcesses(b *testing.B) {
+	emuctl := os.Getenv("EMUCTL")
+	if emuctl == "" {
+		emuctl = filepath.Join(b.TempDir(), "emuctl")
+		if out, err := exec.Command("go", "build", "-o", filepath.Dir(emuctl), "../cmd/...").CombinedOutput(); err != nil {
+			b.Fatalf("%v: %s", err, out)
+		}
+	}
+	const pod = "../examples/pod-3072.yaml"
+	for _, w := range []struct{ name, whole, half string }{
+		{"apart", "pods-apart.yaml", pod},
+		{"joined", "pods-joined.yaml", pod},
+		{"halved", pod, pod + " --set topology.leaves=32 --set expect=[]"},
+	} {
+		for _, transport := range []string{"memory", "nats"} {
+			b.Run(w.name+"/"+transport, func(b *testing.B) {
+				_, want := timeRuns(b, emuctl, w.whole, 1)
+				var singles, spread []float64
+				for b.Loop() {
+					alone, _ := timeRuns(b, emuctl, w.half+" --workers 1", 2)
+					together, digest := timeRuns(b, emuctl, w.whole+" --processes 2 --transport "+transport, 1)
+					if digest == "" || digest != want {
+						b.Fatalf("two processes print %q, but one prints %q", digest, want)
+					}
+					singles, spread = append(singles, alone), append(spread, together)
+				}
+				b.ReportMetric(0, "ns/op")
+				b.ReportMetric(median(singles), "s-side-by-side")
+				b.ReportMetric(median(spread), "s-two-processes")
+				b.ReportMetric(median(singles)/median(spread), "ratio")
+			})
+		}
+	}
+}
+
+// timeRuns runs copies of `emuctl run` at once, and returns their wall time and digest.
+func timeRuns(b *testing.B, emuctl, args string, copies int) (seconds float64, digest string) {
+	start, outputs := time.Now(), make(chan []byte)
+	for range copies {
+		go func() {
+			out, err := exec.Command(emuctl, strings.Fields("run "+args)...).CombinedOutput()
+			if err != nil {
+				b.Errorf("emuctl run %s: %v: %s", args, err, out)
+			}
+			outputs <- out
+		}()
+	}
+	for range copies {
+		digest = string(regexp.MustCompile(`digest +\w+`).Find(<-outputs))
+	}
+	return time.Since(start).Seconds(), digest
+}
+
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
