@@ -146,7 +146,7 @@ func declareArithmetic(op, id string, ints func(types.Int, ref.Val) ref.Val, dou
 		cel.Overload(id+"_id", []*cel.Type{i, d}, d), cel.Overload(id+"_di", []*cel.Type{d, i}, d),
 		cel.SingletonBinaryBinding(func(l, r ref.Val) ref.Val {
 			if list, ok := l.(traits.Lister); ok && len(concat) > 0 {
-				return list.Add(r)
+				return concatenateLists(list, r)
 			}
 			li, lok := l.(types.Int)
 			if _, rok := r.(types.Int); lok && rok {
@@ -159,6 +159,16 @@ func declareArithmetic(op, id string, ints func(types.Int, ref.Val) ref.Val, dou
 			}
 			return doubles(ld, rd)
 		}))...)
+}
+
+// concatenateLists limits the length of the result, because repeated doubling
+// takes few iterations.
+func concatenateLists(l traits.Lister, r ref.Val) ref.Val {
+	sum := l.Add(r)
+	if list, ok := sum.(traits.Lister); ok && list.Size().(types.Int) > maxIterations {
+		return types.NewErr("cost limit exceeded: a list has more than %d elements", maxIterations)
+	}
+	return sum
 }
 
 // declareEquality declares == or != for the types that occur in results. The

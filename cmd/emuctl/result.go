@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -73,10 +74,40 @@ func (a *app) fetchResult(ctx context.Context, c *client.Client, id, outPath str
 		return err
 	}
 	a.warnAboutSplits(outcome)
-	if err := sim.Judge(outcome.Plan, outcome.Result); err != nil {
+	expect, err := sim.Expectations(outcome.Plan)
+	if err == nil {
+		err = judgeUntilInterrupted(ctx, expect, outcome.Result)
+	}
+	if err != nil {
 		return err
 	}
 	return a.deliverResult(outcome.Result, out, outcome.WriteDir)
+}
+
+// notJudged ends the reason of a verdict that ignores the expectations.
+const notJudged = ", interrupted; expectations not judged"
+
+// judgeUntilInterrupted judges a result, or gives it the verdict "limit" shortly
+// after ctx ends. CEL cannot interrupt every operation, so the evaluation then
+// continues on a copy until the process exits.
+func judgeUntilInterrupted(ctx context.Context, expect *report.Expect, res *result.Result) error {
+	const grace = 500 * time.Millisecond // lets ordinary expectations finish
+	judged, done := *res, make(chan error, 1)
+	go func() { done <- expect.Judge(&judged) }()
+	var giveUp <-chan time.Time
+	for interrupted := ctx.Done(); ; {
+		select {
+		case err := <-done:
+			*res = judged
+			return err
+		case <-interrupted:
+			interrupted, giveUp = nil, time.After(grace)
+		case <-giveUp:
+			res.VerdictReason += notJudged
+			res.Raise(result.Limit, res.VerdictReason)
+			return nil
+		}
+	}
 }
 
 func (a *app) warnAboutSplits(o *remote.Outcome) {

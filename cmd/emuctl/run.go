@@ -88,8 +88,8 @@ func (a *app) runFabric(ctx context.Context, files []string, f *runFlags) error 
 	}
 	sim.AddWarnings(res, l.warnings)
 	if ctx.Err() != nil && res.Verdict == result.Limit {
-		res.VerdictReason += ", interrupted; expectations not judged"
-	} else if err := l.expect.Judge(res); err != nil {
+		res.VerdictReason += notJudged
+	} else if err := judgeUntilInterrupted(ctx, l.expect, res); err != nil {
 		return exitError{result.ExitFailed, err}
 	}
 	a.checkReplay(l, res)
