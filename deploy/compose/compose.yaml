@@ -49,9 +49,8 @@ services:
     volumes: ["keys:/keys", "data:/data", "nats:/nats", "nats2:/nats2", "nats3:/nats3"]
     restart: "no"
   nats:
-    <<: *safe
-    image: ${ROCEMU_NATS_IMAGE:-rocemu/emud:dev}
-    entrypoint: ${ROCEMU_NATS_SERVER:-/usr/local/bin/emud nats-server}
+    <<: *image
+    entrypoint: ["/usr/local/bin/emud", "nats-server"]
     command: ["-c", "nats-nats.conf"]
     working_dir: /keys
     volumes: ["keys:/keys:ro", "nats:/nats"]
@@ -59,11 +58,10 @@ services:
     restart: unless-stopped
     mem_limit: 1g
     environment: {EMUD_PATH: "/healthz?js-server-only=true"}
-    healthcheck: {test: ["CMD", "${ROCEMU_NATS_CHECK:-/usr/local/bin/emud}", "${ROCEMU_NATS_CHECK_ARG:-healthcheck}"], interval: 15s, timeout: 5s, retries: 4, start_period: 30s}
+    healthcheck: {test: ["CMD", "/usr/local/bin/emud", "healthcheck"], interval: 15s, timeout: 5s, retries: 4, start_period: 30s}
   nats2:
-    <<: *safe
-    image: ${ROCEMU_NATS_IMAGE:-rocemu/emud:dev}
-    entrypoint: ${ROCEMU_NATS_SERVER:-/usr/local/bin/emud nats-server}
+    <<: *image
+    entrypoint: ["/usr/local/bin/emud", "nats-server"]
     command: ["-c", "nats-nats2.conf"]
     working_dir: /keys
     volumes: ["keys:/keys:ro", "nats2:/nats"]
@@ -71,12 +69,11 @@ services:
     restart: unless-stopped
     mem_limit: 1g
     environment: {EMUD_PATH: "/healthz?js-server-only=true"}
-    healthcheck: {test: ["CMD", "${ROCEMU_NATS_CHECK:-/usr/local/bin/emud}", "${ROCEMU_NATS_CHECK_ARG:-healthcheck}"], interval: 15s, timeout: 5s, retries: 4, start_period: 30s}
+    healthcheck: {test: ["CMD", "/usr/local/bin/emud", "healthcheck"], interval: 15s, timeout: 5s, retries: 4, start_period: 30s}
     profiles: [ha]
   nats3:
-    <<: *safe
-    image: ${ROCEMU_NATS_IMAGE:-rocemu/emud:dev}
-    entrypoint: ${ROCEMU_NATS_SERVER:-/usr/local/bin/emud nats-server}
+    <<: *image
+    entrypoint: ["/usr/local/bin/emud", "nats-server"]
     command: ["-c", "nats-nats3.conf"]
     working_dir: /keys
     volumes: ["keys:/keys:ro", "nats3:/nats"]
@@ -84,7 +81,7 @@ services:
     restart: unless-stopped
     mem_limit: 1g
     environment: {EMUD_PATH: "/healthz?js-server-only=true"}
-    healthcheck: {test: ["CMD", "${ROCEMU_NATS_CHECK:-/usr/local/bin/emud}", "${ROCEMU_NATS_CHECK_ARG:-healthcheck}"], interval: 15s, timeout: 5s, retries: 4, start_period: 30s}
+    healthcheck: {test: ["CMD", "/usr/local/bin/emud", "healthcheck"], interval: 15s, timeout: 5s, retries: 4, start_period: 30s}
     profiles: [ha]
   coord1:
     <<: *emud

@@ -197,16 +197,15 @@ func (w *writer) writeNATS() {
 			conf = hostVar(i)
 		}
 		w.writef(`  %[1]s:
-    <<: *safe
-    image: ${ROCEMU_NATS_IMAGE:-rocemu/emud:dev}
-    entrypoint: ${ROCEMU_NATS_SERVER:-/usr/local/bin/emud nats-server}
+    <<: *image
+    entrypoint: ["/usr/local/bin/emud", "nats-server"]
     command: ["-c", "nats-%[2]s.conf"]
     working_dir: /keys
     volumes: ["%[3]s:/keys:ro", "%[4]s:/nats"]
 %[5]s    restart: unless-stopped
     mem_limit: 1g
     environment: {EMUD_PATH: "/healthz?js-server-only=true"}
-    healthcheck: {test: ["CMD", "${ROCEMU_NATS_CHECK:-/usr/local/bin/emud}", "${ROCEMU_NATS_CHECK_ARG:-healthcheck}"], interval: 15s, timeout: 5s, retries: 4, start_period: 30s}
+    healthcheck: {test: ["CMD", "/usr/local/bin/emud", "healthcheck"], interval: 15s, timeout: 5s, retries: 4, start_period: 30s}
 %[6]s`, h, conf, w.keysVolume(), vol, w.dependsOn(false), profile)
 	}
 }
