@@ -145,6 +145,7 @@ func engineResult(run *ledger.Run) actors.Result {
 
 func sumCosts(run *ledger.Run) (result.Engine, Cost) {
 	e := result.Engine{Processes: len(run.Slots), Generations: 1 + run.Moves}
+	e.CPUS, e.PeakRSSBytes = sumUsage(run.Slots)
 	c := Cost{Moves: run.Moves}
 	bytes := uint64(0)
 	for i := range run.Slots {
@@ -152,8 +153,6 @@ func sumCosts(run *ledger.Run) (result.Engine, Cost) {
 		wall, wait := float64(d.Cost.WallNS)/1e9, float64(d.Cost.WaitNS)/1e9
 		e.Windows, c.Windows = d.Windows, d.Windows
 		e.WallS = max(e.WallS, wall)
-		e.CPUS += float64(d.Cost.CPUNS) / 1e9
-		e.PeakRSSBytes += d.Cost.RSS
 		e.Workers = max(e.Workers, d.Cost.Workers)
 		c.ComputeS = max(c.ComputeS, wall-wait)
 		if i == 0 || wait < c.WaitS {
@@ -170,4 +169,19 @@ func sumCosts(run *ledger.Run) (result.Engine, Cost) {
 		c.BytesPerWindow = float64(bytes) / float64(c.Windows)
 	}
 	return e, c
+}
+
+// sumUsage adds up the CPU seconds and peak memory of the processes that ran the
+// slots. Each slot reports its whole process, so only the largest figure of a
+// process counts.
+func sumUsage(slots []ledger.Slot) (cpu float64, rss int64) {
+	cpuOf, rssOf := map[string]int64{}, map[string]int64{}
+	for _, s := range slots {
+		cpuOf[s.Owner], rssOf[s.Owner] = max(cpuOf[s.Owner], s.Done.Cost.CPUNS), max(rssOf[s.Owner], s.Done.Cost.RSS)
+	}
+	var ns int64
+	for owner := range cpuOf {
+		ns, rss = ns+cpuOf[owner], rss+rssOf[owner]
+	}
+	return float64(ns) / 1e9, rss
 }
