@@ -109,7 +109,7 @@ var simMutants = []simMutant{
 		{"slot/checkpoint.go", "if len(r.initial.Checkpoints) > 0 {", "if true {"},
 	}},
 	{"a snapshot is reported only once", []simEdit{
-		{"slot/checkpoint.go", "*stored})", "*stored}); return"},
+		{"slot/checkpoint.go", "*stored, took})", "*stored, took}); return"},
 	}},
 	{"the end of a run waits too briefly for a snapshot", []simEdit{
 		{"slot/checkpoint.go", "namedSnapshotTimeout = 2 * time.Minute", "namedSnapshotTimeout = 5 * time.Second"},

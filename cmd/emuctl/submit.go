@@ -19,7 +19,7 @@ type submitFlags struct {
 	Members    int    `flag:"members" help:"wait for <N> processes and use them (default all that are up)"`
 	Batch      bool   `flag:"batch" help:"grant virtual time far ahead, which hides leader changes but delays live faults by seconds"`
 	Pause      bool   `flag:"pause" help:"start the run paused"`
-	Checkpoint string `flag:"checkpoint" help:"take a checkpoint every <DURATION> of wall time; 0s disables checkpoints"`
+	Checkpoint string `flag:"checkpoint" help:"take a checkpoint every <DURATION> of wall time; 0s disables checkpoints (default 250ms to 10s, depending on their cost)"`
 	IfIdle     bool   `flag:"if-idle" help:"do nothing if the current run is unfinished"`
 	Replace    bool   `flag:"replace" help:"cancel your unfinished runs, except one of the same fabric, and wait until the fabric runs"`
 	Wait       bool   `flag:"wait" help:"wait for the run to end and print the result"`

@@ -2,6 +2,7 @@ package blob
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"time"
@@ -11,7 +12,10 @@ import (
 
 // Objects is a [Store] in a JetStream object store. Put verifies each write by
 // reading it back.
-type Objects struct{ Bucket jetstream.ObjectStore }
+type Objects struct {
+	Bucket jetstream.ObjectStore
+	stream jetstream.Stream // holds Bucket
+}
 
 const bucket = "rocemu"
 
@@ -48,10 +52,19 @@ func OpenObjects(ctx context.Context, js jetstream.JetStream, replicas int, wait
 
 func createBucket(ctx context.Context, js jetstream.JetStream, replicas int) (Store, error) {
 	o, err := js.CreateOrUpdateObjectStore(ctx, jetstream.ObjectStoreConfig{Bucket: bucket, Replicas: max(1, replicas), Storage: jetstream.FileStorage})
+	if _, refused := errors.AsType[*jetstream.APIError](err); refused { // a full disk must not keep members from starting
+		if existing, e := js.ObjectStore(ctx, bucket); e == nil {
+			o, err = existing, nil
+		}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("blob: object store: %w", err)
 	}
-	return Objects{o}, nil
+	stream, err := js.Stream(ctx, "OBJ_"+bucket)
+	if err != nil {
+		return nil, fmt.Errorf("blob: object store: %w", err)
+	}
+	return Objects{o, stream}, nil
 }
 
 // Put implements Store.
@@ -90,14 +103,26 @@ func (j Objects) Get(ctx context.Context, sum string) ([]byte, error) {
 
 // Sweep implements Store.
 func (j Objects) Sweep(ctx context.Context, keep map[string]bool, older time.Time) error {
-	l, err := j.Bucket.List(ctx)
+	l, err := j.Bucket.List(ctx, jetstream.ListObjectsShowDeleted())
 	if errors.Is(err, jetstream.ErrNoObjectsFound) {
 		return nil
 	}
 	for _, o := range l {
-		if !keep[o.Name] && o.ModTime.Before(older) {
-			err = errors.Join(err, j.Bucket.Delete(ctx, o.Name))
+		if err == nil && !keep[o.Name] && o.ModTime.Before(older) {
+			err = j.purgeObject(ctx, o)
 		}
 	}
 	return err
+}
+
+// purgeObject removes the chunks and the description of an object, whose subjects
+// NATS ADR-20 defines. ObjectStore.Delete would leave a marker behind, which every
+// later sweep would have to read.
+func (j Objects) purgeObject(ctx context.Context, o *jetstream.ObjectInfo) error {
+	for _, subject := range []string{"M." + base64.URLEncoding.EncodeToString([]byte(o.Name)), "C." + o.NUID} {
+		if err := j.stream.Purge(ctx, jetstream.WithPurgeSubject("$O."+bucket+"."+subject)); err != nil {
+			return err
+		}
+	}
+	return nil
 }

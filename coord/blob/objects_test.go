@@ -36,7 +36,7 @@ func (o *badObjects) PutBytes(_ context.Context, name string, b []byte) (*jetstr
 // Put overwrites a corrupt object instead of treating it as already stored.
 func TestDamagedObjectIsReplaced(t *testing.T) {
 	o := &badObjects{m: map[string][]byte{}}
-	j := Objects{o}
+	j := Objects{Bucket: o}
 	want := []byte("a state")
 	if _, err := j.Put(context.Background(), want); err == nil {
 		t.Fatal("a damaged object was taken for stored")

@@ -18,6 +18,7 @@ import (
 	"github.com/rocemu/rocemu/coord"
 	"github.com/rocemu/rocemu/coord/client"
 	"github.com/rocemu/rocemu/coord/emu"
+	"github.com/rocemu/rocemu/coord/leader"
 	"github.com/rocemu/rocemu/coord/ledger"
 	"github.com/rocemu/rocemu/coord/remote"
 	"github.com/rocemu/rocemu/sim"
@@ -189,6 +190,8 @@ func (o *Options) runSpec(p *plan.Plan, members int) ledger.RunSpec {
 	spec := remote.Spec(p)
 	spec.ID, spec.Members, spec.Epoch = client.NewID(), members, o.Observe.Start.UnixNano()
 	spec.Pause = o.Control != nil
+	// Frequent checkpoints speed up a restart of all processes, which ends a local run.
+	spec.CheckpointMS = int(leader.DefaultCheckpointInterval.Milliseconds())
 	spec.Series, spec.Splits = o.Observe.Files || !o.Observe.None(), o.Observe.Files
 	if p.Run.Until != plan.UntilStopped && !o.Interactive {
 		spec.Batch, spec.Horizon = true, batchHorizonMS

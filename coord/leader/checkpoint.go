@@ -9,7 +9,9 @@ import (
 )
 
 const (
-	defaultCheckpointInterval = 10 * time.Second
+	// DefaultCheckpointInterval applies to batch runs. Live runs take checkpoints
+	// more often if those are cheap.
+	DefaultCheckpointInterval = 10 * time.Second
 	// Once retained batches fill highPressure of their memory, checkpoints are
 	// taken every urgentCheckpointInterval to release them.
 	highPressure             = 0.8
@@ -43,6 +45,7 @@ func (l *Leader) MarkBlobs(keep map[string]bool) {
 func (l *Leader) driveCheckpoint(run *ledger.Run) {
 	if run.Pending == nil {
 		if l.checkpointDue(run) {
+			l.stateOf(run).cadence.scheduledAt = time.Now()
 			l.commitEntry(&ledger.Entry{Kind: ledger.KindScheduleCheckpoint, Run: run.Spec.ID})
 		}
 		return
@@ -56,14 +59,15 @@ func (l *Leader) driveCheckpoint(run *ledger.Run) {
 	}
 	if l.commitEntry(&ledger.Entry{Kind: ledger.KindCommitCheckpoint, Run: run.Spec.ID, Checkpoint: c}) {
 		l.stateOf(run).lastCheckpoint = time.Now()
-		l.cfg.Log.Info("checkpoint committed", "boundary", c.Boundary, "window", c.Window)
+		l.stateOf(run).cadence.observeCost(l.checkpointCost(run))
+		l.cfg.Log.Debug("checkpoint committed", "boundary", c.Boundary, "window", c.Window)
 	}
 }
 
 // checkpointDue reports whether it is time for a periodic checkpoint. A run that
 // executes nothing needs none.
 func (l *Leader) checkpointDue(run *ledger.Run) bool {
-	interval := cmp.Or(time.Duration(run.Spec.CheckpointMS)*time.Millisecond, defaultCheckpointInterval)
+	interval := cmp.Or(time.Duration(run.Spec.CheckpointMS)*time.Millisecond, DefaultCheckpointInterval)
 	if interval < 0 || run.Paused || run.Idle {
 		return false
 	}
@@ -74,7 +78,20 @@ func (l *Leader) checkpointDue(run *ledger.Run) bool {
 	if f.Pressure > highPressure {
 		interval = min(interval, urgentCheckpointInterval)
 	}
-	return time.Since(l.stateOf(run).lastCheckpoint) > interval
+	state, adaptive := l.stateOf(run), run.Spec.CheckpointMS == 0 && !run.Spec.Batch
+	return time.Since(state.lastCheckpoint) > interval || adaptive && !f.Partial && state.cadence.isDue(time.Now(), len(run.Owner))
+}
+
+// checkpointCost returns the longest time that a slot took for its last snapshot,
+// and the size of all snapshots.
+func (l *Leader) checkpointCost(run *ledger.Run) (took time.Duration, bytes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range run.Slots {
+		r := l.reports[slotKey{run.Spec.ID, i}]
+		took, bytes = max(took, r.Took), bytes+r.Snapshot.Size
+	}
+	return took, bytes
 }
 
 // assembleCheckpoint returns the pending checkpoint once the current incarnation

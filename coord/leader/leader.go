@@ -60,6 +60,7 @@ type runState struct {
 	placing        *placement // nil unless the run waits for members
 	granter        granter
 	balancer       balancer
+	cadence        cadence
 	stuck          stuckDetector
 	lastCheckpoint time.Time
 }

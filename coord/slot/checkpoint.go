@@ -19,6 +19,7 @@ type CheckpointReport struct {
 	Slot     int                 `json:"slot"`
 	Boundary clock.Time          `json:"boundary"`
 	Snapshot ledger.SlotSnapshot `json:"snapshot"`
+	Took     time.Duration       `json:"took"` // wall time to take and store the snapshot
 }
 
 // storeTimeout bounds one attempt to store a snapshot with its journal.
@@ -30,6 +31,7 @@ type unstoredSnapshot struct {
 	header     header
 	data       []byte
 	segment    int // the last journal segment that belongs to it
+	began      time.Time
 }
 
 // checkpointIfDue takes the slot's snapshot for the pending checkpoint, once, if
@@ -40,6 +42,7 @@ func (r *Runner) checkpointIfDue(ctx context.Context, now clock.Time) {
 		return
 	}
 	r.takenSeq = pending.Seq
+	began := time.Now()
 	e := r.fabric.Engine()
 	h := header{
 		key: r.snapshotKey(), window: e.Windows(), now: e.Now(), idle: r.gate.started,
@@ -50,7 +53,7 @@ func (r *Runner) checkpointIfDue(ctx context.Context, now clock.Time) {
 	if rec, ok := r.fabric.(Recorder); ok {
 		segment, h.recorder = r.journal.addSegment(rec.TakeJournal()), rec.SnapshotRecorder()
 	}
-	go r.storeAndReport(ctx, &unstoredSnapshot{*pending, h, encodeSnapshot(e, &h), segment})
+	go r.storeAndReport(ctx, &unstoredSnapshot{*pending, h, encodeSnapshot(e, &h), segment, began})
 }
 
 // snapshotKey omits the run ID, because another run may restore the snapshot.
@@ -60,15 +63,17 @@ func (r *Runner) snapshotKey() uint64 { return Key(r.host.ModelVersion, r.initia
 // may recover, and a report may be lost or reach a deposed leader.
 func (r *Runner) storeAndReport(ctx context.Context, s *unstoredSnapshot) {
 	var stored *ledger.SlotSnapshot
+	var took time.Duration
 	for r.pendingCheckpoint(s.checkpoint.Seq) != nil {
 		var err error
 		if stored == nil {
 			stored, err = r.storeSnapshot(ctx, s)
+			took = time.Since(s.began)
 		}
 		if err != nil {
 			r.log.Warn("a checkpoint could not be stored", "boundary", s.checkpoint.Boundary, "err", err)
 		} else {
-			r.host.ReportCheckpoint(CheckpointReport{r.Run, r.Slot, s.checkpoint.Boundary, *stored})
+			r.host.ReportCheckpoint(CheckpointReport{r.Run, r.Slot, s.checkpoint.Boundary, *stored, took})
 		}
 		select {
 		case <-ctx.Done():
@@ -88,7 +93,6 @@ func (r *Runner) pendingCheckpoint(seq uint64) *ledger.Checkpoint {
 }
 
 func (r *Runner) storeSnapshot(ctx context.Context, s *unstoredSnapshot) (_ *ledger.SlotSnapshot, err error) {
-	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	stored := &ledger.SlotSnapshot{Incarnation: r.Incarnation, Window: s.header.window, Now: s.header.now, Size: int64(len(s.data))}
@@ -99,7 +103,7 @@ func (r *Runner) storeSnapshot(ctx context.Context, s *unstoredSnapshot) (_ *led
 		return nil, err
 	}
 	r.stored.Store(stored)
-	r.log.Debug("checkpoint stored", "boundary", s.checkpoint.Boundary, "window", stored.Window, "bytes", stored.Size, "took", time.Since(began))
+	r.log.Debug("checkpoint stored", "boundary", s.checkpoint.Boundary, "window", stored.Window, "bytes", stored.Size, "took", time.Since(s.began))
 	return stored, nil
 }
 

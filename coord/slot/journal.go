@@ -23,7 +23,7 @@ type journal struct {
 // segment is a contiguous piece of a journal.
 type segment struct {
 	number int
-	size   int
+	size   int    // 0 if unknown
 	data   []byte // nil once stored
 	sum    string // empty until stored
 }
@@ -34,10 +34,10 @@ const maxSegmentSize = 64 << 20
 var errOvertaken = errors.New("a later checkpoint is already stored")
 
 // continueFrom initialises the journal with stored segments. Their sizes are
-// unknown, so they are never merged.
+// unknown until mergeSegments reads them.
 func (j *journal) continueFrom(sums []string) {
 	for _, sum := range sums {
-		j.segments = append(j.segments, segment{sum: sum, size: maxSegmentSize})
+		j.segments = append(j.segments, segment{sum: sum})
 	}
 }
 
@@ -100,6 +100,10 @@ func mergeSegments(ctx context.Context, store blob.Store, segments []segment) []
 			var err error
 			if data, err = store.Get(ctx, a.sum); err != nil {
 				break // merging is optional
+			}
+			if a.size == 0 && len(data) > 0 {
+				a.size = len(data)
+				continue
 			}
 		}
 		data = slices.Concat(data, b.data)

@@ -1,0 +1,37 @@
+package leader
+
+import (
+	"cmp"
+	"time"
+)
+
+// The budget for the checkpoints of a live run.
+const (
+	checkpointTimeFactor = 10                   // interval per time that a checkpoint takes
+	intervalPerByte      = time.Microsecond     // 1 MB/s
+	intervalPerDevice    = 5 * time.Millisecond // until the first measurement
+)
+
+// cadence times the checkpoints of a live run. After a crash, a command takes
+// effect only once the slots have replayed everything since the last checkpoint.
+// So a live run takes one per grant if the budget allows.
+type cadence struct {
+	scheduledAt time.Time
+	// The intervals that the last two checkpoints call for. The shorter one
+	// counts, so that a single slow write does not cause a long gap.
+	last, previous time.Duration
+}
+
+func (c *cadence) observeCost(took time.Duration, bytes int64) {
+	interval := max(took*checkpointTimeFactor, time.Duration(bytes)*intervalPerByte)
+	c.previous, c.last = cmp.Or(c.last, interval), interval
+}
+
+// isDue reports whether a fabric of the given size can afford another checkpoint.
+func (c *cadence) isDue(now time.Time, devices int) bool {
+	if c.scheduledAt.IsZero() {
+		c.scheduledAt = now
+	}
+	interval := cmp.Or(min(c.last, c.previous), time.Duration(devices)*intervalPerDevice)
+	return now.Sub(c.scheduledAt) >= max(interval, liveHorizon)
+}
