@@ -22,7 +22,7 @@ import (
 var clientCommands = map[string]ledger.Kind{
 	"submit": ledger.KindSubmit, "pause": ledger.KindPause, "resume": ledger.KindResume, "step": ledger.KindStep, "pace": ledger.KindPace, "stop": ledger.KindStop,
 	"fault": ledger.KindFault, "save": ledger.KindScheduleCheckpoint, "cancel": ledger.KindFail, "move": ledger.KindRequestMove,
-	"retire": ledger.KindRetire,
+	"retire": ledger.KindRetire, "exec": ledger.KindExec,
 }
 
 // registerServices registers the client API as a NATS micro service.
@@ -35,18 +35,23 @@ func (n *Node) registerServices() error {
 		return err
 	}
 	var errs []error
-	addService := func(verb string, h micro.HandlerFunc) {
+	addService := func(verb string, serve micro.HandlerFunc) {
+		h := micro.HandlerFunc(func(q micro.Request) {
+			if isInbox(q.Reply()) {
+				go serve(q)
+			}
+		})
 		for _, user := range []access.User{access.Admin, access.Anyone} {
 			errs = append(errs, s.AddEndpoint(verb, h, micro.WithEndpointSubject(user.Subject(verb))))
 		}
 	}
 	for verb, kind := range clientCommands {
-		addService(verb, func(q micro.Request) { go n.serveCommand(q, kind) })
+		addService(verb, func(q micro.Request) { n.serveCommand(q, kind) })
 	}
 	for verb, h := range map[string]readHandler{
 		"status": n.onStatus, "run": n.onRun, "blob": n.onBlob, "snapshots": n.onSnapshots, "put": n.onUpload, "ledger": n.onLedger,
 	} {
-		addService(verb, func(q micro.Request) { go n.serveRead(q, h) })
+		addService(verb, func(q micro.Request) { n.serveRead(q, h) })
 	}
 	return errors.Join(errs...)
 }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/rocemu/rocemu/actors/natsbus"
 	"github.com/rocemu/rocemu/coord/access"
+	"github.com/rocemu/rocemu/coord/natsserver"
 	"github.com/rocemu/rocemu/coord/slot"
 )
 
@@ -57,8 +59,16 @@ func (c natsControl) PublishMessage(m slot.Message) error {
 	return c.NATS().PublishMsg(x)
 }
 
+// isInbox reports whether a response may be sent to subject. NATS does not check
+// reply subjects, so a user could otherwise make a member publish where only
+// members may.
+func isInbox(subject string) bool { return strings.HasPrefix(subject, nats.InboxPrefix) }
+
 func (c natsControl) Subscribe(subject, queue string, h func(*request)) error {
 	take := func(m *nats.Msg) {
+		if m.Reply != "" && !isInbox(m.Reply) {
+			return
+		}
 		h(&request{Reply: m.Reply, Data: m.Data, Respond: func(b []byte) { _ = m.Respond(b) }})
 	}
 	var err error
@@ -97,6 +107,7 @@ func (n *Node) subscribeControl() error {
 		sub(subjectState, coordinatorQueue, n.onStateRequest)
 	}
 	sub(access.SubjectQuery, "", n.onQuery)
+	sub(natsserver.SubjectProblem, "", n.onServerProblem)
 	sub(subjectBlob, "", n.onPeerBlob)
 	if err := errors.Join(errs...); err != nil {
 		return err

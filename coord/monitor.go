@@ -18,7 +18,7 @@ const monitorInterval = 2 * time.Second
 func (n *Node) startMonitors() (stop func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	go n.problems.WatchDisk(ctx, n.cfg.Data)
-	for _, check := range []func(){n.repeatClaim, n.checkCertificates, func() { n.checkSharedStore(ctx) }} {
+	for _, check := range []func(){n.repeatClaim, n.checkCertificates, n.checkSharedStore, func() { n.blobs.Repair(ctx) }} {
 		go func() {
 			for ctx.Err() == nil {
 				check()
@@ -39,13 +39,29 @@ func (n *Node) checkCertificates() {
 	}
 }
 
-func (n *Node) checkSharedStore(ctx context.Context) {
-	err := n.blobs.Repair(ctx)
-	if err != nil {
-		store := cmp.Or(n.cfg.Shared, "the NATS server")
-		err = fmt.Errorf("%s does not store data, so checkpoints and results stay on this member; check whether its disk is full (%w)", store, err)
+// serverProblemLife is how long a NATS server's report lasts unless it is repeated.
+const serverProblemLife = 4 * time.Second
+
+func (n *Node) onServerProblem(m *request) {
+	n.serverProblem.Store(&health.Problem{Text: fmt.Sprintf("%.500s", m.Data), Since: time.Now()})
+}
+
+// checkSharedStore reports a store that this member has to bypass. The leader
+// also reports the disk of a NATS server before any write has failed.
+func (n *Node) checkSharedStore() {
+	var reported error
+	if p := n.serverProblem.Load(); p != nil && time.Since(p.Since) < serverProblemLife && n.cfg.Shared == "" {
+		reported = errors.New(p.Text)
 	}
-	n.problems.Set(health.Store, err)
+	switch err := n.blobs.Failure(); {
+	case err != nil:
+		cause := fmt.Errorf("%s does not store them (%w); check its log and its disk", cmp.Or(n.cfg.Shared, "the NATS server"), err)
+		n.problems.Set(health.Store, fmt.Errorf("checkpoints and results stay on this member, because %w", cmp.Or(reported, cause)))
+	case n.voter != nil && n.voter.isLeader():
+		n.problems.Set(health.Store, reported)
+	default:
+		n.problems.Set(health.Store, nil)
+	}
 }
 
 // reportDiskError handles a failed write of the Raft log.

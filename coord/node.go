@@ -99,6 +99,8 @@ type Node struct {
 	nameLost  chan error   // ends Run
 	lastRival atomic.Int64 // when another process last claimed the name, in Unix ns
 
+	serverProblem atomic.Pointer[health.Problem] // the last report of a NATS server, and when it arrived
+
 	heartbeatDue  trigger
 	leaving       atomic.Bool
 	lastFeed      atomic.Int64 // when the last feed message arrived, in Unix ns

@@ -11,13 +11,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/rocemu/rocemu/actors/natsbus"
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/coord"
 	"github.com/rocemu/rocemu/coord/access"
 	"github.com/rocemu/rocemu/coord/backup"
+	"github.com/rocemu/rocemu/coord/blob"
 	"github.com/rocemu/rocemu/coord/client"
 	"github.com/rocemu/rocemu/coord/ledger"
+	"github.com/rocemu/rocemu/coord/natsserver"
 	"github.com/rocemu/rocemu/coord/pki"
 )
 
@@ -138,7 +144,14 @@ func TestUsersRightsAndQueue(t *testing.T) {
 	must2(pki.Init(pki.Options{Dir: dir, Port: -1, Store: t.TempDir()}))
 	config := filepath.Join(dir, pki.NATSConf)
 	check(t, os.WriteFile(config, fmt.Appendf(must2(os.ReadFile(config)), "host: 127.0.0.1\nlog_file: %q\n", dir+"/log"), 0o600))
-	c := &cluster{t: t, dir: t.TempDir(), nodes: map[string]*running{}, srv: must2(pki.StartServer(ctx, config))}
+	started := make(chan *server.Server, 1)
+	go func() {
+		defer close(started)
+		if err := natsserver.Run(t.Context(), natsserver.Config{File: config, Log: hclog.NewNullLogger(), Started: func(s *server.Server) { started <- s }}); err != nil {
+			t.Error(err)
+		}
+	}()
+	c := &cluster{t: t, dir: t.TempDir(), nodes: map[string]*running{}, srv: <-started}
 	t.Cleanup(c.close)
 	dialer := func(seed, cert string) natsbus.Dialer {
 		x := client.Context{NATS: fmt.Sprint("tls://127.0.0.1:", c.srv.Addr().(*net.TCPAddr).Port), CA: dir + "/ca.pem"}
@@ -156,9 +169,6 @@ func TestUsersRightsAndQueue(t *testing.T) {
 	}
 	alice, bob, eve := addUser("alice", access.Disturb), addUser("bob", access.Disturb), addUser("eve", access.Look)
 	c.cl = eve
-	check(t, alice.RequireControl("alice"))
-	wantError(t, bob.RequireControl("alice"), "belongs to alice")
-	wantError(t, eve.RequireControl("eve"), "has the role look")
 	spec := ledger.RunSpec{Files: []ledger.File{{Name: "f", Text: string(must2(json.Marshal(small)))}}, Pause: true, Members: 1}
 	refuseSubmission := func(user *client.Client, why string) {
 		_, err := user.Submit(ctx, spec)
@@ -174,6 +184,10 @@ func TestUsersRightsAndQueue(t *testing.T) {
 	wantError(t, alice.Resume(ctx), "choose one with --run")
 	_, err := bob.Do(ctx, "stop", &ledger.Entry{Kind: ledger.KindStop, Run: first, By: &ledger.Author{User: "alice", Admin: true}})
 	wantError(t, err, "belongs to alice")
+	_, err = bob.PermitProgram(ctx, first, "program")
+	wantError(t, err, "belongs to alice")
+	_, err = eve.PermitProgram(ctx, first, "program")
+	wantError(t, err, "has the role look")
 	for _, id := range []string{first, second} {
 		alice.SelectRun(id)
 		check(t, alice.Resume(ctx))
@@ -195,7 +209,25 @@ func TestUsersRightsAndQueue(t *testing.T) {
 	c.until("the disconnection", func(*coord.Status) bool { return !conn.NATS().IsConnected() })
 	stolen.Wait = 0
 	_, err = stolen.Dial()
-	wantError(t, err, "nats")
+	wantError(t, err, "revoked")
 	check(t, pki.CheckExpiry(time.Now(), dir+"/localhost.pem"))
 	wantError(t, pki.CheckExpiry(time.Now().AddDate(2, 0, -10), dir+"/localhost.pem"), "cluster renew")
+}
+
+// A sweep leaves nothing behind, so it does not slow down with a cluster's age.
+func TestSweptObjectsLeaveNoMarkers(t *testing.T) {
+	server := must2(natsbus.StartServer(natsbus.ServerOptions{StoreDir: t.TempDir()}))
+	defer server.Shutdown()
+	conn := must2(natsbus.Dialer{URL: server.ClientURL(), Wait: time.Minute}.Dial())
+	defer conn.Close()
+	js, ctx := must2(jetstream.New(conn.NATS())), deadline(t)
+	store := must2(blob.OpenObjects(ctx, js, 1, time.Minute))
+	countMessages := func() uint64 { return must2(js.Stream(ctx, "OBJ_rocemu")).CachedInfo().State.Msgs }
+	kept := must2(store.Put(ctx, []byte("kept")))
+	want := countMessages()
+	must2(store.Put(ctx, make([]byte, 1<<20)))
+	check(t, store.Sweep(ctx, map[string]bool{kept: true}, time.Now().Add(time.Hour)))
+	if must2(store.Get(ctx, kept)); countMessages() != want {
+		t.Errorf("%d messages are left, want %d", countMessages(), want)
+	}
 }

@@ -107,6 +107,22 @@ func TestSecureCluster(t *testing.T) {
 			t.Error("a person's key may read batches or write the ledger's feed")
 		}
 	}
+	// Nor can it make a coordinator publish on a member's subject by naming that for the reply.
+	listener := must2(natsbus.Dialer{URL: url, Seed: member, TLS: own, Wait: time.Minute}.Dial())
+	defer listener.Close()
+	forged, inbox := must2(listener.Subscribe("emu.forged", 64)), must2(listener.NATS().SubscribeSync("_INBOX.own"))
+	check(t, listener.NATS().Flush())
+	for _, subject := range []string{"emu.forged", "_INBOX.own"} {
+		for range 10 {
+			check(t, p.NATS().PublishRequest("emu.ctl.snapshots", subject, nil))
+		}
+	}
+	for range 10 {
+		must2(inbox.NextMsg(time.Minute))
+	}
+	if len(forged.C()) > 0 {
+		t.Error("a coordinator responded on emu.forged")
+	}
 }
 
 func must2[T any](v T, err error) T {

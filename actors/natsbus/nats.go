@@ -14,7 +14,9 @@ type Dialer struct {
 	URL  string
 	Name string
 	Seed string // optional file with an NKey seed
-	TLS  *tls.Config
+	// TLS may be nil. If it has GetConfigForClient, that supplies the RootCAs of
+	// each attempt, and is called with nil.
+	TLS *tls.Config
 	// Wait limits the attempts at the first connection. Reconnects are
 	// unlimited.
 	Wait time.Duration
@@ -57,24 +59,20 @@ func (d Dialer) Dial() (*Conn, error) {
 	if d.Unbuffered {
 		opts = append(opts, nats.WriteBufferSize(1))
 	}
-	if d.Seed != "" {
-		o, err := nats.NkeyOptionFromSeed(d.Seed)
-		if err != nil {
-			return nil, fmt.Errorf("nats: key %s: %w", d.Seed, err)
-		}
-		opts = append(opts, o)
+	creds := &credentials{seed: d.Seed, tls: d.TLS}
+	if err := creds.configure(new(nats.Options)); err != nil { // waiting would not help
+		return nil, fmt.Errorf("nats: %w", err)
 	}
-	if d.TLS != nil {
-		opts = append(opts, nats.Secure(d.TLS))
-	}
+	opts = append(opts, creds.configure)
 	deadline := time.Now().Add(d.Wait)
 	for {
 		nc, err := nats.Connect(d.URL, opts...)
 		if err == nil {
 			c.nc = nc
+			creds.conn.Store(nc)
 			return c, nil
 		}
-		if time.Now().After(deadline) {
+		if err = creds.explainRefusal(err); time.Now().After(deadline) {
 			return nil, fmt.Errorf("nats: %s: %w", d.URL, err)
 		}
 		time.Sleep(50 * time.Millisecond)

@@ -37,7 +37,10 @@ const (
 )
 
 // StartServer runs a nats-server inside this process.
-func StartServer(o ServerOptions) (*server.Server, error) {
+func StartServer(o ServerOptions) (*server.Server, error) { return StartWithOptions(o.Expand(), o.Log) }
+
+// Expand returns the server's own options, with the limits that a cluster needs.
+func (o ServerOptions) Expand() *server.Options {
 	opts := &server.Options{
 		ServerName: o.Name, Host: o.Host, Port: o.Port, NoSigs: true, NoLog: o.Log == nil,
 		MaxPayload: maxPayload, MaxPending: maxPending, WriteDeadline: writeDeadline,
@@ -63,7 +66,7 @@ func StartServer(o ServerOptions) (*server.Server, error) {
 		opts.Cluster = server.ClusterOpts{Name: o.Cluster, Host: opts.Host, Port: o.ClusterPort, TLSConfig: o.TLS, TLSTimeout: 5}
 		opts.Routes = o.Routes
 	}
-	return StartWithOptions(opts, o.Log)
+	return opts
 }
 
 // StartWithOptions is like StartServer, with the server's own options. log may be nil.

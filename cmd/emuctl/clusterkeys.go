@@ -67,6 +67,17 @@ and administer may do everything. Copy users.conf to the NATS servers.`,
 			example: "  emuctl cluster revoke alice --keys keys", args: cobra.ExactArgs(1), flags: &f.keyDirFlags,
 			run: editKeys(pki.Directory.Revoke),
 		}),
+		a.command(verb{
+			use: "rotate prepare|switch|finish", short: "Replace the certificate authority, emud.nk and emuctl.nk",
+			long: `Run the three steps in order. After each one, copy the files that it lists to
+every machine and user that has them. No process needs a restart.
+
+  prepare  creates new keys and trusts them alongside the old ones
+  switch   puts them to use, and signs every certificate again
+  finish   stops trusting the old keys, and disconnects their holders`,
+			example: "  emuctl cluster rotate prepare --keys keys", args: cobra.ExactArgs(1), flags: &f.keyDirFlags,
+			run: editKeys(pki.Directory.Rotate),
+		}),
 	}
 }
 

@@ -28,7 +28,7 @@ var jsonInvocations = []string{
 	"qp rnic1 -d out", "qp rnic1 0x11 -d out", "pcap leaf1:1 -f f.yaml -w a.pcapng", "diagnose --capture a.pcapng",
 	"kubernetes f.yaml -o k8s", "compose f.yaml", "compose f.yaml -o compose", "cluster init -o keys --host localhost",
 	"cluster add-host h --keys keys", "cluster add-user u --keys keys", "cluster renew h --keys keys",
-	"cluster revoke u --keys keys", "cluster keys --keys keys",
+	"cluster revoke u --keys keys", "cluster rotate prepare --keys keys", "cluster keys --keys keys",
 	"export sonic f.yaml", "export sonic f.yaml -o db.json", "import sonic db.json", "import clab lab.yml",
 	"import hpcc --topology ns3.txt --flows hpcc.txt", "import simai --topology ns3.txt", "import conweave --topology ns3.txt --flows conweave.txt",
 	"import htsim --topology t.topo --matrix m.cm",

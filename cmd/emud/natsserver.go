@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"net/url"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/spf13/cobra"
 
 	"github.com/rocemu/rocemu/actors/natsbus"
+	"github.com/rocemu/rocemu/coord/health"
+	"github.com/rocemu/rocemu/coord/natsserver"
 	"github.com/rocemu/rocemu/coord/pki"
 )
 
@@ -25,7 +28,7 @@ func natsServerCommand() *cobra.Command {
 		PreRunE: func(c *cobra.Command, _ []string) error { return fromEnv(c.Flags()) },
 		RunE: func(c *cobra.Command, _ []string) error {
 			if file != "" {
-				return serveUntilDone(c.Context(), func() (*server.Server, error) { return pki.StartServer(c.Context(), file) })
+				return serveUntilDone(c.Context(), natsserver.Config{File: file})
 			}
 			if ca != "" {
 				t, err := pki.Load(ca, cert, key)
@@ -48,7 +51,7 @@ func natsServerCommand() *cobra.Command {
 			if o.People, err = publicKeys(people); err != nil {
 				return err
 			}
-			return serveUntilDone(c.Context(), func() (*server.Server, error) { return natsbus.StartServer(o) })
+			return serveUntilDone(c.Context(), natsserver.Config{Options: o})
 		},
 	}
 	fs := c.Flags()
@@ -69,16 +72,10 @@ func natsServerCommand() *cobra.Command {
 }
 
 // serveUntilDone starts a server, prints its URL and stops it when ctx ends.
-func serveUntilDone(ctx context.Context, start func() (*server.Server, error)) error {
-	s, err := start()
-	if err != nil {
-		return err
-	}
-	fmt.Println(s.ClientURL())
-	<-ctx.Done()
-	s.Shutdown()
-	s.WaitForShutdown()
-	return nil
+func serveUntilDone(ctx context.Context, c natsserver.Config) error {
+	c.Log = hclog.New(&hclog.LoggerOptions{Name: "nats-server", Exclude: health.RepeatFilter()})
+	c.Started = func(s *server.Server) { fmt.Println(s.ClientURL()) }
+	return natsserver.Run(ctx, c)
 }
 
 func publicKeys(files []string) ([]string, error) {

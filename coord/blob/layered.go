@@ -20,6 +20,7 @@ type Layered struct {
 
 	mu           sync.Mutex
 	failingSince time.Time // zero if the last write to the shared store succeeded
+	lastErr      error     // of that write
 	unshared     []string  // blobs that only the local disk has
 }
 
@@ -33,8 +34,8 @@ func (l *Layered) Put(ctx context.Context, b []byte) (string, error) {
 	if err != nil || l.Patience == 0 {
 		return l.Shared.Put(ctx, b)
 	}
-	if !l.Degraded() {
-		if err := l.putShared(ctx, b); err == nil || !l.Degraded() {
+	if l.Failure() == nil {
+		if err := l.putShared(ctx, b); err == nil || l.Failure() == nil {
 			return sum, err
 		}
 	}
@@ -52,7 +53,7 @@ func (l *Layered) putShared(ctx context.Context, b []byte) error {
 	_, err := l.Shared.Put(limited, b)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err == nil {
+	if l.lastErr = err; err == nil {
 		l.failingSince = time.Time{}
 	} else if ctx.Err() == nil && l.failingSince.IsZero() {
 		l.failingSince = began
@@ -63,33 +64,35 @@ func (l *Layered) putShared(ctx context.Context, b []byte) error {
 	return err
 }
 
-// Degraded reports whether Put currently bypasses the shared store.
-func (l *Layered) Degraded() bool {
+// Failure returns the last error of the shared store while Put bypasses that
+// store, and otherwise nil.
+func (l *Layered) Failure() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.failingSince.IsZero() && time.Since(l.failingSince) >= l.Patience
+	if l.failingSince.IsZero() || time.Since(l.failingSince) < l.Patience {
+		return nil
+	}
+	return l.lastErr
 }
 
-// Repair copies the blobs that bypassed the shared store into it, and returns
-// the store's error if it still fails. It must not be called concurrently.
-func (l *Layered) Repair(ctx context.Context) error {
+// Repair copies the blobs that bypassed the shared store into it, if it works
+// again. It must not be called concurrently.
+func (l *Layered) Repair(ctx context.Context) {
 	l.mu.Lock()
 	backlog := l.unshared
 	l.mu.Unlock()
 	for _, sum := range backlog {
-		if b, err := l.Local.Get(ctx, sum); err == nil { // otherwise it has been swept
-			if err := l.putShared(ctx, b); err != nil {
-				return err
-			}
+		// A blob that cannot be read has been swept.
+		if b, err := l.Local.Get(ctx, sum); err == nil && l.putShared(ctx, b) != nil {
+			return
 		}
 		l.mu.Lock()
 		l.unshared = l.unshared[1:]
 		l.mu.Unlock()
 	}
-	if l.Degraded() {
-		return l.putShared(ctx, fmt.Append(nil, "probe ", time.Now()))
+	if l.Failure() != nil {
+		_ = l.putShared(ctx, fmt.Append(nil, "probe ", time.Now())) // Failure has the outcome
 	}
-	return nil
 }
 
 // Get tries the local disk, the shared store and the peers, in that order, and

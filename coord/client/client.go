@@ -55,16 +55,12 @@ func Dial(d natsbus.Dialer) (*Client, error) {
 	return &Client{conn: c, user: access.FromKey(key)}, nil
 }
 
-// RequireControl returns an error unless the client's user may change the runs of
-// owner. It is for actions that bypass the coordinators, which check all others.
-func (c *Client) RequireControl(owner string) error {
-	if c.user.Name == owner {
-		return c.user.Require(access.Disturb)
-	}
-	if err := c.user.Require(access.Administer); err != nil {
-		return fmt.Errorf("the run belongs to %s: %w", owner, err)
-	}
-	return nil
+// PermitProgram asks the coordinators to let one real program attach to a run,
+// and returns the secret with which it can. description goes into the audit trail.
+func (c *Client) PermitProgram(ctx context.Context, run, description string) (secret string, err error) {
+	secret = rand.Text()
+	_, err = c.Do(ctx, "exec", &ledger.Entry{Kind: ledger.KindExec, Run: run, Hash: ledger.PermitFor(secret), Name: description})
+	return secret, err
 }
 
 // SelectRun directs later calls at the given run instead of the user's last one.

@@ -42,7 +42,8 @@ func ConnectProgram(ctx context.Context, c *client.Client, p *program.Program) (
 	if err != nil {
 		return "", err
 	}
-	return run.ID, p.Connect(run.Submitted(), endpoints)
+	permit := func(description string) (string, error) { return c.PermitProgram(ctx, run.ID, description) }
+	return run.ID, p.Connect(run.Submitted(), endpoints, permit)
 }
 
 // A ProgramRun is a live fabric that exists for the sake of a program.

@@ -65,6 +65,8 @@ func (e *Entry) describeCommand() string {
 		return fmt.Sprintf("move %d %s", e.Slot, e.To)
 	case KindScheduleCheckpoint:
 		return "snapshot save " + e.Name
+	case KindExec:
+		return "exec " + e.Name
 	case KindFail:
 		return "stop --cancel"
 	}

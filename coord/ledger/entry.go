@@ -29,6 +29,7 @@ const (
 	KindIdle               Kind = "idle"
 	KindWake               Kind = "wake"     // run a window for a real program
 	KindPrograms           Kind = "programs" // real programs use the run
+	KindExec               Kind = "exec"     // permit a real program to attach
 	KindFault              Kind = "fault"
 	KindPause              Kind = "pause"
 	KindResume             Kind = "resume"
@@ -57,7 +58,7 @@ type Entry struct {
 	Member      *Member        `json:"member,omitempty"`
 	Slots       []Slot         `json:"slots,omitempty"`  // place
 	Owner       []int32        `json:"owner,omitempty"`  // place: slot index by device
-	Hash        string         `json:"hash,omitempty"`   // place: see Run
+	Hash        string         `json:"hash,omitempty"`   // place: see Run; exec: the permit
 	Window      clock.Duration `json:"window,omitempty"` // place: see Run
 	End         clock.Time     `json:"end,omitempty"`    // place: see Run
 	Slot        int            `json:"slot,omitempty"`   // move, request-move, done, fail, rollback
@@ -69,7 +70,7 @@ type Entry struct {
 	FaultsSeen  int            `json:"faults_seen,omitempty"` // idle: number of live faults that the slots know
 	Pace        *Pace          `json:"pace,omitempty"`
 	Checkpoint  *Checkpoint    `json:"ckpt,omitempty"`
-	Name        string         `json:"name,omitempty"` // schedule-checkpoint: save under this name
+	Name        string         `json:"name,omitempty"` // schedule-checkpoint: save under this name; exec: the program and its RNICs
 	Exact       bool           `json:"firm,omitempty"` // schedule-checkpoint: refuse if At has passed
 	NoReplace   bool           `json:"new,omitempty"`  // schedule-checkpoint: refuse if Name exists
 	Done        *Done          `json:"done,omitempty"`
@@ -95,8 +96,8 @@ type RunSpec struct {
 	Epoch        int64  `json:"epoch,omitempty"`   // time of submission in Unix ns
 	Series       bool   `json:"series,omitempty"`  // sample counters even without telemetry.interval
 	Splits       bool   `json:"splits,omitempty"`  // tap some flows to break down their time
-	// CheckpointMS is the wall time between checkpoints in milliseconds. The
-	// default is 10000; a negative value disables periodic checkpoints.
+	// CheckpointMS is the wall time between checkpoints in milliseconds. With 0
+	// the leader chooses it; a negative value disables periodic checkpoints.
 	CheckpointMS int `json:"ckpt_ms,omitempty"`
 }
 

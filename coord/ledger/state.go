@@ -59,6 +59,7 @@ type Run struct {
 	// window because a real program has acted while nothing was due.
 	Wakes       []clock.Time `json:"wakes,omitempty"`
 	HasPrograms bool         `json:"has_programs,omitempty"`
+	Permits     []string     `json:"permits,omitempty"` // the latest ones; see PermitFor
 	// Target is the time that a live run must reach even if nothing is due,
 	// because of a step, a pace or a snapshot.
 	Target clock.Time `json:"target,omitempty"`
@@ -207,6 +208,8 @@ func (s *State) applyToRun(r *Run, e *Entry) Result {
 		return r.addWake()
 	case KindPrograms:
 		return r.markPrograms(e)
+	case KindExec:
+		return r.addPermit(e)
 	case KindIdle:
 		return r.markIdle(e)
 	case KindFault:

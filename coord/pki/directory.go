@@ -28,12 +28,17 @@ func (d Directory) hasFile(file string) bool {
 	return err == nil
 }
 
-func (d Directory) loadAuthority() (tls.Certificate, error) {
-	ca, err := tls.LoadX509KeyPair(d.pathOf(CAFile), d.pathOf(CAKeyFile))
-	if err != nil {
-		err = fmt.Errorf("issuing a certificate needs %s and %s from emuctl cluster init: %w", CAFile, CAKeyFile, err)
+// loadAuthority returns the authority whose key the directory has. During a
+// rotation, CAFile holds several.
+func (d Directory) loadAuthority() (ca tls.Certificate, err error) {
+	key, keyErr := os.ReadFile(d.pathOf(CAKeyFile))
+	authorities, err := readCertificates(d.pathOf(CAFile))
+	for _, c := range authorities {
+		if ca, err = tls.X509KeyPair(encodeCertificate(c.Raw), key); err == nil {
+			return ca, nil
+		}
 	}
-	return ca, err
+	return ca, fmt.Errorf("issuing a certificate needs %s and %s from emuctl cluster init: %w", CAFile, CAKeyFile, cmp.Or(keyErr, err))
 }
 
 func (d Directory) addCertificate(t *x509.Certificate) ([]string, error) {
@@ -92,7 +97,7 @@ func seedFile(user string) string { return fileName(user) + ".nk" }
 
 // AddUser issues a certificate and an NKey with the rights of u.
 func (d Directory) AddUser(u access.User) ([]string, error) {
-	users, err := os.ReadFile(d.pathOf(UsersConf))
+	_, err := os.Stat(d.pathOf(UsersConf))
 	if err := cmp.Or(u.Validate(), err); err != nil {
 		return nil, err
 	}
@@ -108,8 +113,16 @@ func (d Directory) AddUser(u access.User) ([]string, error) {
 		return nil, err
 	}
 	line := formatUser(key, []string{u.Subject("*"), access.SubjectQuery}, natsbus.UserSubscribe, u.KeyLabel())
-	users = bytes.Replace(users, []byte(usersHeader), []byte(usersHeader+line), 1)
-	return append(files, seedFile(u.Name), UsersConf), atomicfile.WriteBytes(d.pathOf(UsersConf), 0o600, users)
+	return append(files, seedFile(u.Name), UsersConf), d.insertUsers(line)
+}
+
+// insertUsers adds lines from formatUser to UsersConf.
+func (d Directory) insertUsers(lines string) error {
+	users, err := os.ReadFile(d.pathOf(UsersConf))
+	if err != nil {
+		return err
+	}
+	return atomicfile.WriteBytes(d.pathOf(UsersConf), 0o600, bytes.Replace(users, []byte(usersHeader), []byte(usersHeader+lines), 1))
 }
 
 // findCertificate returns the certificate of a host or user.
@@ -123,20 +136,27 @@ func (d Directory) findCertificate(name string) (*x509.Certificate, error) {
 
 // Renew extends a certificate. The key stays the same, so no secret has to be copied.
 func (d Directory) Renew(name string) ([]string, error) {
+	return []string{CertFile(name)}, d.signAgain(name, d)
+}
+
+// signAgain renews a certificate with the authority of issuer.
+func (d Directory) signAgain(name string, issuer Directory) error {
 	c, err := d.findCertificate(name)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	ca, err := d.loadAuthority()
+	ca, err := issuer.loadAuthority()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	signed, err := signCertificate(ca.Leaf, ca.PrivateKey, c)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return []string{CertFile(name)}, atomicfile.WriteBytes(d.pathOf(CertFile(name)), 0o644, signed)
+	return atomicfile.WriteBytes(d.pathOf(CertFile(name)), 0o644, signed)
 }
+
+const revokedSuffix = ".revoked"
 
 // Revoke bans the key of a host or user. It adds the suffix .revoked to their
 // files, so that the name can be used again.
@@ -157,7 +177,7 @@ func (d Directory) Revoke(name string) ([]string, error) {
 	}
 	for _, file := range obsolete {
 		if err == nil && d.hasFile(file) {
-			err = os.Rename(d.pathOf(file), d.pathOf(file+".revoked"))
+			err = os.Rename(d.pathOf(file), d.pathOf(file+revokedSuffix))
 		}
 	}
 	return written, err
@@ -171,6 +191,8 @@ func (d Directory) removeUser(name string) error {
 	line, _ := findUser(users, name)
 	return atomicfile.WriteBytes(d.pathOf(UsersConf), 0o600, bytes.Replace(users, []byte(line), nil, 1))
 }
+
+const roleAuthority = "authority"
 
 // Holder describes a certificate.
 type Holder struct {
@@ -191,18 +213,20 @@ func (d Directory) List() (holders []Holder, err error) {
 		if filepath.Ext(file.Name()) != ".pem" {
 			continue
 		}
-		c, err := readCertificate(d.pathOf(file.Name()))
+		certificates, err := readCertificates(d.pathOf(file.Name()))
 		if err != nil {
 			return nil, err
 		}
-		h := Holder{c.Subject.CommonName, "host", c.NotAfter, time.Until(c.NotAfter) < expiryWarning}
-		if c.IsCA {
-			h.Role = "authority"
-		} else if !isHost(c) {
-			_, role := findUser(users, h.Name)
-			h.Role = cmp.Or(string(role), "user")
+		for _, c := range certificates {
+			h := Holder{c.Subject.CommonName, "host", c.NotAfter, time.Until(c.NotAfter) < expiryWarning}
+			if c.IsCA {
+				h.Role = roleAuthority
+			} else if !isHost(c) {
+				_, role := findUser(users, h.Name)
+				h.Role = cmp.Or(string(role), "user")
+			}
+			holders = append(holders, h)
 		}
-		holders = append(holders, h)
 	}
 	return holders, nil
 }

@@ -95,19 +95,12 @@ func Init(o Options) ([]string, error) {
 			return nil, err
 		}
 	}
-	member, err := CreateNKey(filepath.Join(o.Dir, MemberSeed), "")
+	users, err := createSharedSeeds(w)
 	if err != nil {
 		return nil, err
 	}
-	user, err := CreateNKey(filepath.Join(o.Dir, UserSeed), "")
-	if err != nil {
-		return nil, err
-	}
-	w.names = append(w.names, MemberSeed, UserSeed)
 	w.writeFile(RevokedFile, nil, 0o644)
-	w.writeFile(UsersConf, []byte(usersHeader+
-		formatUser(member, natsbus.MemberPublish, natsbus.MemberSubscribe, "# members\n")+
-		formatUser(user, natsbus.UserPublish, natsbus.UserSubscribe, access.Admin.KeyLabel())+"]\n"), 0o600)
+	w.writeFile(UsersConf, []byte(usersHeader+users+"]\n"), 0o600)
 	if len(o.NATS) == 0 {
 		w.writeFile(NATSConf, []byte(serverConfig(o, o.Hosts[0], NATSConf)), 0o600)
 	}
@@ -115,6 +108,28 @@ func Init(o Options) ([]string, error) {
 		w.writeFile(NATSConfOf(h), []byte(serverConfig(o, h, NATSConfOf(h))+routesConfig(o, h)), 0o600)
 	}
 	return w.names, w.err
+}
+
+// sharedSeeds lists the NKeys that belong to no certificate.
+var sharedSeeds = []struct {
+	file, label        string
+	publish, subscribe []string
+}{
+	{MemberSeed, "# members\n", natsbus.MemberPublish, natsbus.MemberSubscribe},
+	{UserSeed, access.Admin.KeyLabel(), natsbus.UserPublish, natsbus.UserSubscribe},
+}
+
+// createSharedSeeds writes new sharedSeeds and returns their lines for UsersConf.
+func createSharedSeeds(w *writer) (users string, err error) {
+	for _, seed := range sharedSeeds {
+		key, err := CreateNKey(filepath.Join(w.dir, seed.file), "")
+		if err != nil {
+			return "", err
+		}
+		w.names = append(w.names, seed.file)
+		users += formatUser(key, seed.publish, seed.subscribe, seed.label)
+	}
+	return users, nil
 }
 
 // hostsOf returns the hosts that need a certificate, without duplicates.
@@ -192,8 +207,8 @@ func (w *writer) writeFile(name string, b []byte, mode os.FileMode) {
 	w.names = append(w.names, name)
 }
 
-func (w *writer) writePEM(name, kind string, der []byte, mode os.FileMode) {
-	w.writeFile(name, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), mode)
+func encodeCertificate(der []byte) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
 func newSerialNumber() (*big.Int, error) {
@@ -223,7 +238,7 @@ func createAuthority(w *writer, o Options) (*x509.Certificate, *ecdsa.PrivateKey
 			return nil, nil, err
 		}
 	}
-	w.writePEM(CAFile, "CERTIFICATE", der, 0o644)
+	w.writeFile(CAFile, encodeCertificate(der), 0o644)
 	cert, err := x509.ParseCertificate(der)
 	return cert, key, err
 }
@@ -233,7 +248,7 @@ func writeKey(w *writer, name string, key *ecdsa.PrivateKey) error {
 	if err != nil {
 		return err
 	}
-	w.writePEM(name, "PRIVATE KEY", der, 0o600)
+	w.writeFile(name, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600)
 	return w.err
 }
 
@@ -295,7 +310,7 @@ func signCertificate(ca *x509.Certificate, caKey any, t *x509.Certificate) (_ []
 	now := time.Now()
 	t.NotBefore, t.NotAfter, t.KeyUsage = now.Add(-time.Hour), now.AddDate(certificateYears, 0, 0), x509.KeyUsageDigitalSignature
 	der, err := x509.CreateCertificate(rand.Reader, t, ca, t.PublicKey, caKey)
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), err
+	return encodeCertificate(der), err
 }
 
 // CreateNKey writes label and a new NKey seed to a file that must not exist, and

@@ -123,7 +123,11 @@ func (s *Stream) Dial(peer raft.ServerAddress, timeout time.Duration) (net.Conn,
 	}
 	secured := raw
 	if s.tls != nil {
-		config := s.tls.Clone()
+		config, err := s.currentConfig()
+		if err != nil {
+			raw.Close()
+			return nil, err
+		}
 		config.ServerName, _, _ = net.SplitHostPort(addr)
 		secured = tls.Client(raw, config)
 	}
@@ -133,6 +137,16 @@ func (s *Stream) Dial(peer raft.ServerAddress, timeout time.Duration) (net.Conn,
 		return nil, err
 	}
 	return c, nil
+}
+
+// currentConfig returns a copy of the TLS configuration with the authorities
+// that are trusted now.
+func (s *Stream) currentConfig() (*tls.Config, error) {
+	if s.tls.GetConfigForClient == nil {
+		return s.tls.Clone(), nil
+	}
+	config, err := s.tls.GetConfigForClient(nil)
+	return config.Clone(), err
 }
 
 // Addr returns the advertised address.

@@ -43,9 +43,6 @@ func (r *Run) Submitted() *plan.Plan { return r.submitted }
 // Endpoints returns where programs can attach to the run. It waits for a run that
 // is still starting.
 func (r *Run) Endpoints(ctx context.Context) ([]attach.Endpoint, error) {
-	if err := r.client.RequireControl(r.status.User); err != nil {
-		return nil, err
-	}
 	if !r.submitted.AcceptsPrograms() {
 		return nil, errors.New("the running fabric accepts no programs: start it with --set run.until=stopped, and without a recording")
 	}

@@ -24,6 +24,7 @@ type ProgramHost interface {
 type Programs interface {
 	actors.Outside
 	Connect(from clock.Time, whileBlocked func() bool, callPeer func(device int32, request []byte) ([]byte, error))
+	Accept(authorize func(secret string) error)
 	ServePeer(request []byte) []byte
 	Describe() []byte
 	InUse() bool
@@ -63,6 +64,7 @@ func (r *Runner) startPrograms(ctx context.Context) error {
 	p.Connect(from, func() bool { return r.serveWhileHeld(ctx) }, func(device int32, request []byte) ([]byte, error) {
 		return r.callSlot(ctx, int(r.initial.Owner[device]), request)
 	})
+	p.Accept((&permitChecker{id: r.ID, replica: r.host.Replica}).redeemPermit)
 	if len(r.initial.Slots) == 1 {
 		return nil
 	}

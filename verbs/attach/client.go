@@ -14,6 +14,7 @@ const MinPace = 1e-6
 
 // A Request opens a session.
 type Request struct {
+	Secret  string   // see [Server.Accept]
 	RNICs   []uint32 // a process of MPI rank r attaches to RNICs[r % len(RNICs)]
 	WaitFor []uint32 // hold virtual time until each of these RNICs has had a process
 	Pace    float64  // virtual seconds per real second for paced processes; the slowest one wins

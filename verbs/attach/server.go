@@ -31,6 +31,8 @@ type Server struct {
 	listener *net.UnixListener
 	ready    chan struct{} // see Ready
 
+	authorize func(secret string) error // see Accept
+
 	// See Connect.
 	whileBlocked func() bool
 	callPeer     func(device int32, request []byte) ([]byte, error)
@@ -62,9 +64,14 @@ func Listen(p *plan.Plan, e *actors.Engine, rnics map[uint32]*rnic.RNIC) (*Serve
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{plan: p, engine: e, rnics: rnics, listener: listener, ready: make(chan struct{}, 1)}
+	return &Server{plan: p, engine: e, rnics: rnics, listener: listener, ready: make(chan struct{}, 1)}, nil
+}
+
+// Accept starts to accept sessions in the background. It refuses a session if
+// authorize, which may block, returns an error for the session's secret.
+func (s *Server) Accept(authorize func(secret string) error) {
+	s.authorize = authorize
 	go s.acceptConnections()
-	return s, nil
 }
 
 // Connect completes the server once the RNICs have their initial state. Programs

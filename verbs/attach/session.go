@@ -136,6 +136,9 @@ func (s *Server) serveSession(conn *net.UnixConn, request []byte) error {
 		slices.ContainsFunc(x.WaitFor, func(k uint32) bool { return k < 1 || int(k) > len(s.plan.RNICs) }) {
 		return errors.New("invalid request")
 	}
+	if err := s.authorize(x.Secret); err != nil {
+		return err
+	}
 	if err := s.addArrival(func() error { s.sessions = append(s.sessions, x); return nil }); err != nil {
 		return err
 	}

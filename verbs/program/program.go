@@ -4,6 +4,7 @@
 package program
 
 import (
+	"cmp"
 	"context"
 	"debug/elf"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -103,8 +105,10 @@ func parseRNICs(p *plan.Plan, list string) (numbers []uint32, err error) {
 	return numbers, nil
 }
 
-// Connect opens a session in the slot that runs the program's RNICs.
-func (p *Program) Connect(pl *plan.Plan, endpoints []attach.Endpoint) (err error) {
+// Connect opens a session in the slot that runs the program's RNICs. permit
+// obtains [attach.Request.Secret]. The description that it gets omits the program's
+// arguments, which may be confidential.
+func (p *Program) Connect(pl *plan.Plan, endpoints []attach.Endpoint, permit func(description string) (string, error)) (err error) {
 	r := attach.Request{Pace: p.Pace, KeepPace: p.KeepPace}
 	if r.RNICs, err = parseRNICs(pl, p.On); err != nil {
 		return fmt.Errorf("--on: %w", err)
@@ -125,6 +129,9 @@ func (p *Program) Connect(pl *plan.Plan, endpoints []attach.Endpoint) (err error
 		return fmt.Errorf("--on %s: these RNICs run in different processes; use one emuctl exec for each", p.On)
 	case endpoints[i].Network != attach.NetworkID():
 		return fmt.Errorf("--on %s: the RNIC runs on %s; run emuctl exec there, or pin the RNIC to this machine with emud --devices", p.On, endpoints[i].Machine)
+	}
+	if r.Secret, err = permit(fmt.Sprintf("--on %.100s -- %.100s", cmp.Or(p.On, pl.RNIC(r.RNICs[0]).Name), filepath.Base(p.Args[0]))); err != nil {
+		return err
 	}
 	root, err := preload.Root(hostsFile(pl, endpoints), r.RNICs)
 	if err != nil {

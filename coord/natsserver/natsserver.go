@@ -1,0 +1,185 @@
+// Package natsserver runs the NATS server of a long-lived cluster. Unlike a stock
+// server, it applies changed keys by itself, tells the members what is wrong with
+// its disk, and stores data again once the disk is repaired. Start at [Run].
+package natsserver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+
+	"github.com/rocemu/rocemu/actors/natsbus"
+	"github.com/rocemu/rocemu/coord/health"
+	"github.com/rocemu/rocemu/coord/pki"
+)
+
+// SubjectProblem carries the description of a server's disk problem, which the
+// server repeats every second while the problem lasts.
+const SubjectProblem = "emu.server.problem"
+
+const (
+	checkInterval = time.Second
+	// restartDelay is how long the disk must work before a server with a failed
+	// store restarts. It exceeds the time between two probes of the disk. The delay
+	// doubles if the store fails again within a minute, as it does on a disk that
+	// has room for the probe but not for a checkpoint.
+	restartDelay    = 3 * time.Second
+	maxRestartDelay = 5 * time.Minute
+)
+
+// Config describes a server.
+type Config struct {
+	File    string                // a configuration file in a [pki.Directory]
+	Options natsbus.ServerOptions // used if File is empty
+	Log     hclog.Logger          // required
+	// Started is required. It is called whenever the server begins to accept connections.
+	Started func(*server.Server)
+}
+
+type supervisor struct {
+	Config
+	keys      *pki.ServerKeys // nil without a file
+	reportKey nkeys.KeyPair   // authenticates reports; never leaves the process
+	problems  health.Board
+	delay     time.Duration // see restartDelay
+}
+
+// Run runs a server until ctx ends. It returns an error if the server cannot start.
+func Run(ctx context.Context, c Config) (err error) {
+	v := &supervisor{Config: c, problems: health.Board{Log: c.Log}, delay: restartDelay}
+	if c.File != "" {
+		v.keys = pki.NewServerKeys(c.File)
+	}
+	v.reportKey, err = nkeys.CreateUser()
+	for err == nil && ctx.Err() == nil {
+		err = v.serveUntilRestart(ctx)
+	}
+	return err
+}
+
+func (v *supervisor) loadOptions() (o *server.Options, err error) {
+	if v.keys == nil {
+		o = v.Options.Expand()
+	} else if o, err = v.keys.LoadOptions(); err != nil {
+		return nil, err
+	}
+	if len(o.Nkeys) > 0 {
+		key, _ := v.reportKey.PublicKey() // a generated key is well formed
+		o.Nkeys = append(o.Nkeys, &server.NkeyUser{Nkey: key})
+	}
+	return o, nil
+}
+
+// serveUntilRestart runs a server until ctx ends or the server needs a restart,
+// which is the only way to make JetStream accept writes after one has failed.
+func (v *supervisor) serveUntilRestart(ctx context.Context) error {
+	o, err := v.loadOptions()
+	if err != nil {
+		return err
+	}
+	hasStore, storeDir := o.JetStream && o.StoreDir != "", o.StoreDir
+	s, err := natsbus.StartWithOptions(o, nil)
+	if err != nil {
+		return err
+	}
+	defer s.WaitForShutdown()
+	defer s.Shutdown()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	v.Started(s)
+	restart := make(chan struct{})
+	if hasStore { // in goroutines of their own, because a disk can hang
+		go v.problems.WatchDisk(ctx, storeDir)
+		go func() { defer close(restart); v.awaitRepair(ctx, s) }()
+	}
+	for tick := time.Tick(checkInterval); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-restart:
+			return nil
+		case <-tick:
+		}
+		if err := v.reloadKeys(s); err != nil {
+			v.Log.Error("cannot apply the changed keys", "err", err)
+		}
+		if err := v.reportProblem(s, len(o.Nkeys) > 0); err != nil {
+			v.Log.Warn("cannot tell the members about the disk", "err", err)
+		}
+	}
+}
+
+func (v *supervisor) reloadKeys(s *server.Server) error {
+	if v.keys == nil || !v.keys.Changed() {
+		return nil
+	}
+	o, err := v.loadOptions()
+	if err != nil {
+		return err
+	}
+	return v.keys.Reload(s, o)
+}
+
+// awaitRepair returns when the store has failed but its disk works, or when ctx ends.
+func (v *supervisor) awaitRepair(ctx context.Context, s *server.Server) {
+	started := time.Now()
+	for tick, since := time.Tick(checkInterval), started; time.Since(since) < v.delay; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		failure := checkStore(s)
+		if v.problems.Set(health.Store, failure); failure == nil && time.Since(started) > time.Minute {
+			v.delay = restartDelay
+		}
+		if failure == nil || health.Find(v.problems.List(), health.Disk) != nil {
+			since = time.Now()
+		}
+	}
+	v.delay = min(2*v.delay, maxRestartDelay)
+	v.Log.Warn("restarting the server, because its disk works again")
+}
+
+// checkStore returns an error if JetStream has given up writing.
+func checkStore(s *server.Server) error {
+	if !s.JetStreamEnabled() {
+		return errors.New("JetStream has shut down after a failed write")
+	}
+	if _, cause, failed := strings.Cut(s.Healthz(nil).Error, "write error: "); failed {
+		return errors.New(cause)
+	}
+	return nil
+}
+
+// reportProblem publishes the current problem, if there is one.
+func (v *supervisor) reportProblem(s *server.Server, needsKey bool) error {
+	problems := v.problems.List()
+	if len(problems) == 0 {
+		return nil
+	}
+	options := []nats.Option{nats.InProcessServer(s), nats.NoReconnect()}
+	if key, _ := v.reportKey.PublicKey(); needsKey {
+		options = append(options, nats.Nkey(key, v.reportKey.Sign))
+	}
+	c, err := nats.Connect("", options...)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	name := s.Name()
+	if name == s.ID() { // it has no configured name
+		name, _ = os.Hostname()
+	}
+	text := fmt.Appendf(nil, "the NATS server on %s reports: %s", name, cmp.Or(health.Find(problems, health.Disk), &problems[0]).Text)
+	return cmp.Or(c.Publish(SubjectProblem, text), c.FlushTimeout(checkInterval))
+}
