@@ -1,13 +1,16 @@
 package chaos
 
 import (
+	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -23,18 +26,20 @@ import (
 // processes that know only their addresses.
 type machines struct {
 	local
-	t      testing.TB
-	dir    string
-	ports  []int
-	routes []int                      // ports between NATS servers, when there are several
-	keys   string                     // directory of keys; empty disables authentication
-	with   []string                   // flags of every emud
-	bare   bool                       // servers without JetStream
-	hosts  []string                   // addresses of the machines; empty for loopback
-	inside func(machine int) []string // command that starts a program on a machine
-	near   bool                       // each emud uses only its own machine's server
-	extra  map[string][]string        // further flags by process
-	procs  map[string]*exec.Cmd
+	t        testing.TB
+	dir      string
+	ports    []int
+	routes   []int                      // ports between NATS servers, when there are several
+	keys     string                     // directory of keys; empty disables authentication
+	with     []string                   // flags of every emud
+	fromFile bool                       // the only server reads the configuration in keys
+	program  string                     // emud for new processes; empty for the default
+	bare     bool                       // servers without JetStream
+	hosts    []string                   // addresses of the machines; empty for loopback
+	inside   func(machine int) []string // command that starts a program on a machine
+	near     bool                       // each emud uses only its own machine's server
+	extra    map[string][]string        // further flags by process
+	procs    map[string]*exec.Cmd
 }
 
 // host is the address of the machine that runs server i or coordinator i.
@@ -45,14 +50,24 @@ func (m *machines) host(i int) string {
 	return m.hosts[i%len(m.hosts)]
 }
 
+// Ports come from below the kernel's ephemeral range, so that no outgoing
+// connection takes the port of a process that is restarting.
+var (
+	firstPort  = 10_000 + rand.Int32N(20_000)
+	portsTried atomic.Int32
+)
+
 func freePort(t testing.TB) int {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	for range 100 {
+		port := int(firstPort + portsTried.Add(1))
+		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
+			l.Close()
+			return port
+		}
 	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
+	t.Fatal("no free port")
+	return 0
 }
 
 func newMachines(t testing.TB, coordinators, others int) *machines {
@@ -89,7 +104,7 @@ func startMachines(t testing.TB, servers, coordinators, others int, edit func(*m
 		if len(hosts) == 0 {
 			hosts = []string{m.host(0)}
 		}
-		if _, err := pki.Init(pki.Options{Dir: m.keys, Hosts: hosts}); err != nil {
+		if _, err := pki.Init(pki.Options{Dir: m.keys, Hosts: hosts, Port: m.ports[0], Store: filepath.Join(m.dir, natsDisk)}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -167,7 +182,7 @@ func (m *machines) tls(machine int) []string {
 
 func (m *machines) spawn(machine int, name string, args ...string) {
 	m.t.Helper()
-	line := append([]string{emud(m.t)}, args...)
+	line := append([]string{cmp.Or(m.program, emud(m.t))}, args...)
 	if m.inside != nil {
 		line = append(m.inside(machine), line...)
 	}
@@ -185,10 +200,17 @@ func (m *machines) spawn(machine int, name string, args ...string) {
 	m.procs[name] = c
 }
 
+// natsDisk is the directory of the first server's object store.
+const natsDisk = "jsnats1"
+
 func natsName(i int) string { return fmt.Sprint("nats", i+1) }
 
 func (m *machines) nats(i int) {
 	name := natsName(i)
+	if m.fromFile {
+		m.spawn(i, name, "nats-server", "-c", m.key(pki.NATSConf))
+		return
+	}
 	args := append([]string{"nats-server", "--name", name, "--host", m.host(i), "--port", fmt.Sprint(m.ports[i])}, m.tls(i)...)
 	if !m.bare {
 		args = append(args, "--store", filepath.Join(m.dir, "js"+name))
@@ -228,7 +250,7 @@ func (m *machines) kill(name string, sig syscall.Signal) {
 
 func (m *machines) until(what string, ok func(*coord.Status) bool) *coord.Status {
 	m.t.Helper()
-	for end := time.Now().Add(40 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
 		s, err := m.c.Status(within(m.t, 3*time.Second))
 		if err == nil && ok(s) {
 			return s

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -160,42 +159,4 @@ func (m *machines) setDiskFull(name string, full bool) {
 		}
 	}
 	m.t.Error(err)
-}
-
-// A leader with a full disk steps aside and gets its slot back afterwards. A
-// full disk of NATS is reported and does not lose the result.
-func TestFullDisksOfLeaderAndNATS(t *testing.T) {
-	skipUnlessChaos(t)
-	p := fabric{file: "pod.yaml"}.plan(t)
-	m := startMachines(t, 1, 3, 0, func(m *machines) {
-		if err := cmp.Or(m.mountDisk("c1"), m.mountDisk("c2"), m.mountDisk("c3"), m.mountDisk("jsnats1")); err != nil {
-			t.Skip(err)
-		}
-	})
-	id := m.submit(p, 3, func(s *ledger.RunSpec) { s.Batch, s.Pause = false, true })
-	ctx := within(t, 3*time.Minute)
-	if err := cmp.Or(m.c.Pace(ctx, ledger.Pace{Num: 1, Den: 200_000}), m.c.Resume(ctx)); err != nil {
-		t.Fatal(err)
-	}
-	victim := m.until("progress", func(s *coord.Status) bool { return s.Quorum && s.Run.Windows > 2 }).Leader
-	hasSlot := func(r *coord.RunStatus) bool {
-		return slices.ContainsFunc(r.Slots, func(x coord.SlotStatus) bool { return x.Owner == victim })
-	}
-	m.setDiskFull(victim, true)
-	aside := m.until("it steps aside", func(s *coord.Status) bool {
-		return s.Leader != victim && !hasSlot(s.Run) && strings.Contains(fmt.Sprint(s.Problems), "no space left")
-	})
-	m.during("progress without it", func(r *coord.RunStatus) bool { return r.Virtual > aside.Run.Grant })
-	m.setDiskFull(victim, false)
-	m.during("its slot returns", hasSlot)
-
-	m.setDiskFull("jsnats1", true)
-	if err := m.c.Pace(ctx, ledger.Pace{Den: 1}); err != nil {
-		t.Fatal(err)
-	}
-	got, _, _ := m.result(id, nil)
-	same(t, got, alone(t, p))
-	m.until("the report", func(s *coord.Status) bool {
-		return strings.Contains(fmt.Sprint(s.Problems), "whether its disk is full")
-	})
 }

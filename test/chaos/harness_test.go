@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -58,8 +59,9 @@ func emud(t testing.TB) string {
 }
 
 // compile builds a command of this module.
-func compile(to, command string) error {
-	if out, err := exec.Command("go", "build", "-o", to, "github.com/rocemu/rocemu/cmd/"+command).CombinedOutput(); err != nil {
+func compile(to, command string, flags ...string) error {
+	args := slices.Concat([]string{"build", "-o", to}, flags, []string{"github.com/rocemu/rocemu/cmd/" + command})
+	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
 	return nil
@@ -135,6 +137,16 @@ func cluster(t testing.TB, n int, edit func(*coord.LocalOptions)) *local {
 	return &local{l, c, t}
 }
 
+// patience limits the wait for something that must happen. It allows for a busy machine.
+const patience = 2 * time.Minute
+
+func (l *local) check(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
 func within(t testing.TB, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	t.Cleanup(cancel)
@@ -148,10 +160,24 @@ func (l *local) submit(p *plan.Plan, n int, edit func(*ledger.RunSpec)) string {
 	if edit != nil {
 		edit(&s)
 	}
-	id, err := l.c.Submit(within(l.t, 20*time.Second), s)
+	id, err := l.c.Submit(within(l.t, patience), s)
 	if err != nil {
 		l.t.Fatal(err)
 	}
+	return id
+}
+
+// submitPaced is like submit, for a live run that is paced from its start.
+func (l *local) submitPaced(p *plan.Plan, n int, pace ledger.Pace, edit func(*ledger.RunSpec)) string {
+	l.t.Helper()
+	id := l.submit(p, n, func(s *ledger.RunSpec) {
+		if s.Batch, s.Pause = false, true; edit != nil {
+			edit(s)
+		}
+	})
+	ctx := within(l.t, patience)
+	l.check(l.c.Pace(ctx, pace))
+	l.check(l.c.Resume(ctx))
 	return id
 }
 

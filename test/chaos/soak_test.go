@@ -1,12 +1,14 @@
 package chaos
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/rocemu/rocemu/coord"
 	"github.com/rocemu/rocemu/coord/ledger"
 	"github.com/rocemu/rocemu/report/result"
+	"github.com/rocemu/rocemu/topology/plan"
 )
 
 var seed = flag.Uint64("seed", 1, "of random harm")
@@ -21,11 +24,13 @@ var seed = flag.Uint64("seed", 1, "of random harm")
 // soak executes many runs on one cluster under seeded disruptions.
 type soak struct {
 	*machines
-	t      *testing.T
-	r      *rand.Rand
-	done   map[string]int
-	relays map[string][]*relay // by process: to NATS, and to its Raft port
-	disks  []string            // processes whose disks can be filled
+	t            *testing.T
+	r            *rand.Rand
+	done         map[string]int      // what has happened, by name
+	deck         []disruption        // those left in the current round
+	relays       map[string][]*relay // by process: to NATS, and to its Raft port
+	sharedMemory string              // a directory on a tmpfs
+	disks        []string            // those that can be filled
 }
 
 // roomy is a fabric large enough for batch runs to use rounds.
@@ -33,48 +38,60 @@ var roomy = fabric{file: "pod.yaml", sets: []string{
 	"topology.servers=64", "workload.replicate.shift=64", "workload.replicate.size=2MB", "expect=[]",
 }}
 
-// keeper is never killed, so that its leaks accumulate.
+// podsApart has two PODs that exchange no frames.
+const podsApart = `
+schema: 1
+name: apart
+topology: {pods: 2, cores: 2, spines: 2, leaves: 2, servers: 2}
+workload:
+  - {name: a, from: rnic1, to: rnic3, verb: write, size: 64KB, count: 100}
+  - {name: b, from: rnic2, to: rnic3, verb: write, size: 64KB, count: 100}
+  - {name: c, from: rnic8, to: rnic5, verb: read, size: 1MB, count: 6}
+`
+
+// podsJoining adds a flow that connects the PODs halfway through the run.
+const podsJoining = podsApart + "  - {name: d, from: rnic4, to: rnic6, verb: write, size: 2MB, start: 500us}\n"
+
+// keeper is never killed after the upgrade, so that its leaks accumulate.
 const keeper = "c1"
 
-// TestSoak runs fabrics on one cluster for the duration in SOAK, such as 1h,
-// while killing, upgrading, suspending, disconnecting and wiping members, filling
-// disks (as root) and moving slots. Every digest
-// must match a single process, and the keeper must not leak.
+// hourlyQuota is the least that an hour of soaking includes. On a slow machine
+// the test continues until it has reached these numbers.
+var hourlyQuota = map[string]float64{"kill": 200, "network cut": 100, "full disk": 20}
+
+// TestSoak runs fabrics on one cluster for the duration in SOAK, such as 1h. It
+// upgrades all processes in the middle of the first run, and then applies
+// disruptions, each of which begins while a run is in progress. Every result must
+// match a single process, no process may die by itself, and the keeper must not leak.
 func TestSoak(t *testing.T) {
 	span, err := time.ParseDuration(os.Getenv("SOAK"))
 	if err != nil {
 		t.Skip("slow; SOAK=1h runs it for an hour")
 	}
-	fabrics := []fabric{long, {file: "pod.yaml"}, {file: "incast.yaml"}, roomy}
+	plans := []*plan.Plan{
+		planOf(t, "apart.yaml", podsApart), fabric{file: "pod.yaml"}.plan(t), planOf(t, "joining.yaml", podsJoining, "name=joining"),
+		fabric{file: "incast.yaml"}.plan(t), roomy.plan(t), long.plan(t),
+	}
 	var want []*result.Result
-	for _, f := range fabrics {
-		want = append(want, alone(t, f.plan(t)))
+	for _, p := range plans {
+		want = append(want, alone(t, p))
 	}
 	s := &soak{t: t, r: rand.New(rand.NewPCG(*seed, 0x50A6)), done: map[string]int{}}
+	if s.sharedMemory, err = os.MkdirTemp("/dev/shm", "rocemu-soak-"); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(s.sharedMemory) })
 	s.machines = startMachines(t, 1, 3, 2, s.prepareMachines)
 	t.Logf("seed %d", *seed)
+	s.upgradeDuringRun(plans[0], want[0])
 	var levels []level
-	n := 0
-	for end := time.Now().Add(span); time.Now().Before(end) || n < 2; n++ {
-		i := s.r.IntN(len(fabrics))
-		id := s.submit(fabrics[i].plan(t), 1+s.r.IntN(5), func(x *ledger.RunSpec) {
-			x.ID, x.Batch, x.CheckpointMS = fmt.Sprint("soak-", n), s.r.IntN(2) == 0, 200+s.r.IntN(800)
-			if x.Batch {
-				s.done[fmt.Sprint("batch of fabric ", i)]++
-			}
-		})
-		ctx, calm := context.WithCancel(t.Context())
-		harmed := make(chan struct{})
-		go func() { defer close(harmed); s.disruptUntilDone(ctx) }()
-		got, _, _ := s.result(id, nil)
-		calm()
-		<-harmed
-		if same(t, got, want[i]); t.Failed() {
-			t.Fatalf("run %d of %s differs, after %v", n, fabrics[i].file, s.done)
-		}
+	for began := time.Now(); time.Since(began) < span || len(levels) < len(plans) || !s.metQuota(span); {
+		i := len(levels) % len(plans)
+		s.disruptRun(plans[i], want[i])
 		levels = append(levels, s.level())
+		t.Logf("after %v: %v", time.Since(began).Round(time.Second), s.done)
 	}
-	t.Logf("%d runs, harm %v", n, s.done)
+	t.Logf("%d runs, every digest equal", 1+len(levels))
 	base, last := bounds(levels)
 	t.Logf("%s grew: early maximum %+v, late minimum %+v", keeper, base, last)
 	if last.fds > base.fds+16 || last.goroutines > base.goroutines+32 || last.rss > base.rss+64<<20 {
@@ -96,46 +113,122 @@ func bounds(l []level) (most, least level) {
 	return most, least
 }
 
-// disruptUntilDone causes and repairs one disruption after another until ctx ends.
-func (s *soak) disruptUntilDone(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Duration(200+s.r.IntN(2000)) * time.Millisecond):
+func (s *soak) metQuota(span time.Duration) bool {
+	for name, quota := range hourlyQuota {
+		if float64(s.done[name]) < quota*span.Hours() && (name != "full disk" || len(s.disks) > 0) {
+			return false
 		}
-		victim := soakMembers[s.r.IntN(len(soakMembers))]
-		switch k := s.r.IntN(20); {
-		case k >= 16:
-			s.cutNetwork(victim, time.Duration(s.r.IntN(5000))*time.Millisecond)
-		case k == 15 && len(s.disks) > 0:
-			s.fillDisk(s.disks[s.r.IntN(len(s.disks))])
-		case (k < 3 || k >= 10) && victim != keeper:
-			s.restartProcess("kill", victim, false)
-		case k < 4 && victim[0] == 'e':
-			s.restartProcess("wipe", victim, true)
-		case k < 6:
-			s.pause(victim, time.Duration(s.r.IntN(4000))*time.Millisecond)
-		case k < 7:
-			s.pause(natsName(0), time.Duration(s.r.IntN(2000))*time.Millisecond)
-		case k < 8:
-			s.done["kill nats"]++
-			s.kill(natsName(0), syscall.SIGKILL)
-			time.Sleep(time.Duration(s.r.IntN(500)) * time.Millisecond)
-			s.nats(0)
-		default:
-			mctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-			if _, err := s.c.Move(mctx, s.r.IntN(3), victim); err == nil {
-				s.done["move"]++
-			}
-			cancel()
+	}
+	return true
+}
+
+// paceFor returns the pace at which a run takes the given wall time.
+func paceFor(r *result.Result, wall time.Duration) ledger.Pace {
+	return ledger.Pace{Num: int64(r.VirtualNS), Den: wall.Nanoseconds()}
+}
+
+// upgradeDuringRun replaces one process after another with another executable,
+// as docs/how-to/operate-a-cluster.md describes.
+func (s *soak) upgradeDuringRun(p *plan.Plan, want *result.Result) {
+	s.program = filepath.Join(s.dir, "emud-upgraded")
+	s.check(compile(s.program, "emud", "-ldflags=-s -buildid=upgraded"))
+	id := s.submitPaced(p, 4, paceFor(want, 10*time.Minute), nil)
+	old := s.until("a checkpoint", func(x *coord.Status) bool { return x.Run.Checkpoint > 0 }).Nodes[0].Build
+	s.kill(natsName(0), syscall.SIGTERM)
+	s.nats(0)
+	for i, name := range soakMembers {
+		s.kill(name, syscall.SIGTERM)
+		s.startMember(name)
+		grant := s.until(name+" is upgraded", func(x *coord.Status) bool { return x.Quorum && x.Nodes[i].Up && x.Nodes[i].Build != old }).Run.Grant
+		s.during("the run continues", func(r *coord.RunStatus) bool { return r.Phase == ledger.Running && r.Virtual > grant })
+	}
+	s.done["upgrade"]++
+	s.check(s.c.Pace(within(s.t, patience), ledger.Pace{Den: 1}))
+	s.checkResult(id, want)
+}
+
+// disruptRun executes a plan under disruptions. Most runs are paced, which saves
+// CPU time; they still run at full speed whenever they catch up after a disruption.
+func (s *soak) disruptRun(p *plan.Plan, want *result.Result) {
+	pace := paceFor(want, s.randomTime(20*time.Second)+10*time.Second)
+	if s.r.IntN(3) == 0 {
+		pace.Num = 0
+	}
+	id := s.submitPaced(p, []int{1, 2, 2, 3, 4, 4, 5}[s.r.IntN(7)], pace, func(x *ledger.RunSpec) {
+		x.Batch, x.CheckpointMS = s.r.IntN(2) == 0, s.r.IntN(3)*(200+s.r.IntN(800))
+	})
+	// A run that has not ended by then must at least end without disruptions.
+	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(s.randomTime(2 * time.Second)) {
+		if s.during("the run begins", func(r *coord.RunStatus) bool { return r.Windows > 0 || r.Phase.Over() }).Phase.Over() {
+			break
 		}
+		s.disruptOnce()
+	}
+	s.checkResult(id, want)
+}
+
+func (s *soak) checkResult(id string, want *result.Result) {
+	got, run, _ := s.result(id, nil)
+	s.t.Logf("%s: %d slots, batch %t, paced %t, %d moves, digest %s", run.Spec.Files[0].Name, len(run.Slots), run.Spec.Batch, run.Paced(), run.Moves, got.Digest)
+	if same(s.t, got, want); s.t.Failed() {
+		s.t.FailNow()
+	}
+	s.awaitHealth()
+}
+
+// awaitHealth waits for a new heartbeat without problems from every member.
+func (s *soak) awaitHealth() *coord.Status {
+	began := time.Now()
+	return s.until("all members are healthy", func(x *coord.Status) bool {
+		isMissing := func(n coord.NodeStatus) bool {
+			return !n.Up || n.Goroutines == 0 || n.Seen > min(1, time.Since(began).Seconds()/2)
+		}
+		return x.Quorum && len(x.Problems) == 0 && !slices.ContainsFunc(x.Nodes, isMissing)
+	})
+}
+
+// A disruption causes a failure and repairs it. It returns false if it did not apply.
+type disruption struct {
+	name   string
+	weight int
+	apply  func(*soak) bool
+}
+
+var disruptions = []disruption{
+	{"kill", 9, func(s *soak) bool { return s.restartMember(s.pickOne(soakMembers[1:]), false) }},
+	{"kill and wipe", 1, func(s *soak) bool { return s.restartMember(s.pickOne(soakMembers[3:]), true) }},
+	{"kill NATS", 1, (*soak).restartNATS},
+	{"network cut", 5, (*soak).cutNetwork},
+	{"full disk", 2, (*soak).fillDisk},
+	{"suspend", 2, func(s *soak) bool { return s.suspendProcess(s.pickOne(soakMembers)) }},
+	{"suspend NATS", 1, func(s *soak) bool { return s.suspendProcess(natsName(0)) }},
+	{"move", 2, (*soak).moveSlot},
+}
+
+// disruptOnce draws from a shuffled deck, so that the mix does not depend on luck.
+func (s *soak) disruptOnce() {
+	if len(s.deck) == 0 {
+		for _, d := range disruptions {
+			s.deck = append(s.deck, slices.Repeat([]disruption{d}, d.weight)...)
+		}
+		s.r.Shuffle(len(s.deck), reflect.Swapper(s.deck))
+	}
+	d := s.deck[0]
+	if s.deck = s.deck[1:]; d.apply(s) {
+		s.done[d.name]++
 	}
 }
 
+func (s *soak) pickOne(names []string) string { return names[s.r.IntN(len(names))] }
+
+func (s *soak) randomTime(limit time.Duration) time.Duration {
+	return time.Duration(s.r.Int64N(int64(limit)))
+}
+
+// soakMembers is sorted, and starts with the keeper.
 var soakMembers = []string{"c1", "c2", "c3", "e1", "e2"}
 
-// prepareMachines routes the members through relays and mounts the coordinators' disks.
+// prepareMachines routes the members through relays and mounts the disks.
 func (s *soak) prepareMachines(m *machines) {
 	m.extra, s.relays = map[string][]string{}, map[string][]*relay{}
 	for _, name := range soakMembers {
@@ -143,53 +236,92 @@ func (s *soak) prepareMachines(m *machines) {
 		toNATS, toRaft := newRelay(s.t, fmt.Sprint("127.0.0.1:", m.ports[0])), newRelay(s.t, listen)
 		s.relays[name] = []*relay{toNATS, toRaft}
 		m.extra[name] = []string{"--nats", toNATS.addr, "--raft-listen", listen, "--raft-advertise", toRaft.addr}
-		if name[0] == 'c' && m.mountDisk(name) == nil {
+	}
+	for _, name := range append([]string{natsDisk}, soakMembers...) {
+		if m.mountDisk(name) == nil {
 			s.disks = append(s.disks, name)
 		}
 	}
-	s.t.Logf("disks that can be filled: %v", s.disks)
+	s.t.Logf("disks that can be filled (as root only): %v", s.disks)
 }
 
 // cutNetwork blocks a process's NATS connections and incoming Raft connections.
-func (s *soak) cutNetwork(name string, d time.Duration) {
-	s.done["network cut"]++
-	for _, r := range s.relays[name] {
+func (s *soak) cutNetwork() bool {
+	for _, r := range s.relays[s.pickOne(soakMembers)] {
 		r.Lock()
 		defer r.Unlock()
 	}
-	time.Sleep(d)
+	time.Sleep(s.randomTime(5 * time.Second))
+	return true
 }
 
-func (s *soak) fillDisk(name string) {
-	s.done["full disk"]++
-	s.setDiskFull(name, true)
-	time.Sleep(time.Duration(3000+s.r.IntN(3000)) * time.Millisecond)
+// fillDisk keeps a disk full at least until the cluster has reported it.
+func (s *soak) fillDisk() bool {
+	if len(s.disks) == 0 {
+		return false
+	}
+	name := s.pickOne(s.disks)
+	// A coordinator that is still starting would exit on a full disk.
+	if s.awaitHealth().Run.Phase.Over() {
+		return false
+	}
+	s.until("the report of "+name+"'s full disk", func(x *coord.Status) bool {
+		s.setDiskFull(name, true) // again, in case files have been removed
+		return strings.Contains(fmt.Sprint(x.Problems), "no space left")
+	})
+	time.Sleep(s.randomTime(5 * time.Second))
 	s.setDiskFull(name, false)
+	return true
 }
 
-// restartProcess kills a process and restarts it, before or after its eviction.
-func (s *soak) restartProcess(what, name string, wipe bool) {
-	s.done[what]++
-	s.kill(name, syscall.SIGKILL)
-	if wipe {
-		if err := os.RemoveAll(filepath.Join(s.dir, name)); err != nil {
-			s.t.Error(err)
-		}
+// killProcess also checks that the process had not died by itself.
+func (s *soak) killProcess(name string) {
+	c := s.procs[name]
+	if s.kill(name, syscall.SIGKILL); c.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
+		s.t.Fatalf("%s had ended by itself: %v", name, c.ProcessState)
 	}
-	time.Sleep(time.Duration(s.r.IntN(4000)) * time.Millisecond)
-	build := fmt.Sprint("--build=", s.done["kill"]) // every restart is also an upgrade
+}
+
+// restartMember kills a member and restarts it, before or after its eviction.
+func (s *soak) restartMember(name string, wipe bool) bool {
+	if s.killProcess(name); wipe {
+		s.check(s.onDisk(name, `find "$1" -mindepth 1 -delete`))
+	}
+	time.Sleep(s.randomTime(4 * time.Second))
+	s.startMember(name)
+	return true
+}
+
+// startMember also draws the member's transport, so that pairs of slots change
+// between NATS and shared memory within a run.
+func (s *soak) startMember(name string) {
+	var args []string
+	if name == keeper || s.r.IntN(3) > 0 {
+		args = append(args, "--shared-memory", s.sharedMemory)
+	}
 	if name[0] == 'c' {
-		s.emud(0, name, build, "--coordinator", "--bootstrap-expect", "3")
-	} else {
-		s.emud(0, name, build)
+		args = append(args, "--coordinator", "--bootstrap-expect", "3")
 	}
+	s.emud(0, name, args...)
 }
 
-func (s *soak) pause(name string, d time.Duration) {
-	s.done["stop"]++
+func (s *soak) restartNATS() bool {
+	s.killProcess(natsName(0))
+	time.Sleep(s.randomTime(time.Second))
+	s.nats(0)
+	return true
+}
+
+func (s *soak) suspendProcess(name string) bool {
 	s.kill(name, syscall.SIGSTOP)
-	time.Sleep(d)
+	time.Sleep(s.randomTime(4 * time.Second))
 	s.kill(name, syscall.SIGCONT)
+	return true
+}
+
+func (s *soak) moveSlot() bool {
+	_, err := s.c.Move(within(s.t, 3*time.Second), s.r.IntN(3), s.pickOne(soakMembers))
+	return err == nil
 }
 
 // level is a sample of a process's resource usage.
