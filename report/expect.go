@@ -207,6 +207,10 @@ func (e *Expect) Judge(r *result.Result) error {
 			failed = append(failed, text)
 		}
 	}
+	if r.FastForward.HasSkipped() {
+		r.Findings = append(r.Findings, result.Finding{Code: "expect_estimated", Where: "expect", Text: "the expectations were judged on the estimates of run.fast_forward"})
+		result.SortFindings(r.Findings)
+	}
 	if len(failed) > 0 {
 		r.Raise(result.ExpectationFailed, strings.Join(failed, "; "))
 		r.Exit = result.ExitFailed

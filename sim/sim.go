@@ -82,6 +82,9 @@ type Pause struct {
 
 // runWithStops runs to the end and calls each stop on the way.
 func (f *Fabric) runWithStops(ctx context.Context, stops []Pause) (actors.Result, error) {
+	if f.mayFastForward() {
+		return newForwarder(f).runToEnd(ctx)
+	}
 	for _, s := range stops {
 		held, res, err := f.RunTo(ctx, s.At)
 		if err != nil || !held {

@@ -42,6 +42,11 @@ func (a *app) runDiff(pa, pb string, failIf []string) error {
 	if err != nil {
 		return err
 	}
+	for i, r := range []*result.Result{ra, rb} {
+		if text := r.FastForward.Caveat(); text != "" {
+			a.printNote(fmt.Sprintf("%c: %s", 'A'+i, text))
+		}
+	}
 	d := report.Compare(ra, rb, conds)
 	if err := a.printDiff(d); err != nil {
 		return err

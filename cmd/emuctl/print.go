@@ -52,3 +52,10 @@ func (a *app) printJSONLine(v any) error {
 	e.SetEscapeHTML(false)
 	return e.Encode(v)
 }
+
+// printNote prints a remark to standard error, unless it is empty.
+func (a *app) printNote(text string) {
+	if text != "" {
+		fmt.Fprintln(a.err, "note:", text)
+	}
+}

@@ -111,9 +111,7 @@ func (a *app) prepareRun(ctx context.Context, files []string, f *runFlags) (*loa
 	for _, w := range l.warnings {
 		fmt.Fprintln(a.err, "warning:", w)
 	}
-	if text := topology.DescribeUnverified(l.plan); text != "" {
-		fmt.Fprintln(a.err, "note:", text)
-	}
+	a.printNote(topology.DescribeUnverified(l.plan))
 	l.plan.Run.ListAll = f.Requests
 	if err := f.chooseMode(l.plan); err != nil || f.Chaos == nil {
 		return l, err
@@ -181,7 +179,7 @@ func (a *app) runOnLocalCluster(ctx context.Context, l *loadedFabric, f *runFlag
 		fmt.Fprintln(a.err, "in another terminal: emuctl status, top, explain, fault inject, set, pause, stop")
 	}
 	if l.plan.Run.FastForward > 0 {
-		fmt.Fprintln(a.err, "note:", sim.NeedsOneProcess)
+		a.printNote(sim.NeedsOneProcess)
 	}
 	outcome, err := launch.Run(ctx, l.plan, options)
 	a.clearProgress()

@@ -82,6 +82,7 @@ func (a *app) withSource(ctx context.Context, f *sourceFlags, use func(context.C
 	if err != nil {
 		return err
 	}
+	a.printNote(dir.Result().FastForward.Caveat())
 	return use(ctx, dir)
 }
 

@@ -115,6 +115,7 @@ func (a *app) runSweep(ctx context.Context, files []string, f *sweepFlags) error
 	if goal == sweep.ShortestCompletion && !sweep.HasFiniteLine(base) {
 		return fmt.Errorf("--goal %s needs a workload line with an end, but all of them run forever", goal)
 	}
+	a.noteExactRuns(base)
 	for _, ax := range g.Axes {
 		if paths := g.Overrides[ax.Path]; len(paths) > 0 {
 			fmt.Fprintf(a.err, "note: narrower settings such as %s override %s on every port, so the sweep varies them too\n", paths[0], ax.Path)
@@ -153,6 +154,13 @@ func (a *app) runSweep(ctx context.Context, files []string, f *sweepFlags) error
 		}
 	}
 	return a.printView(summary)
+}
+
+// noteExactRuns says that a command that ranks settings ignores run.fast_forward.
+func (a *app) noteExactRuns(p *plan.Plan) {
+	if p.Run.FastForward > 0 {
+		a.printNote("run.fast_forward has no effect here, because its bound does not cover percentiles, pauses and watermarks")
+	}
 }
 
 // runGrid runs the grid until it is done or interrupted, showing progress on a

@@ -103,6 +103,9 @@ func (a *app) runTune(ctx context.Context, files []string, f *tuneFlags) error {
 	}
 	ctx, stop := interruptible(ctx)
 	defer stop()
+	if base, err := opts.Load(nil, nil); err == nil { // tune.Run reports any error
+		a.noteExactRuns(base)
+	}
 	opts.Progress = a.newTuneProgress()
 	advice, err := tune.Run(ctx, opts)
 	a.clearProgress()

@@ -105,7 +105,7 @@ func Analyse(ctx context.Context, e *Evidence) (_ *Analysis, err error) {
 		}
 	}
 	a := &Analysis{
-		At: e.Result.VirtualNS, Headline: f.writeHeadline(), Findings: f.listFindings(), Collectives: listCollectives(e.Result),
+		At: e.Result.VirtualNS, Headline: f.labelEstimate(f.writeHeadline()), Findings: f.listFindings(), Collectives: listCollectives(e.Result),
 		Caveats: slices.DeleteFunc(e.Caveats, func(caveat string) bool { return caveat == "" }),
 		Flows:   e.listFlows(f.flows), QueuePairs: e.listQueuePairs(f.flows), Chains: e.drawChains(), ChainCount: e.chainCount,
 	}

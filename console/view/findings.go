@@ -65,6 +65,9 @@ func (f *finder) listFindings() []Finding {
 		f.add(Finding{Symbol: "ok", Title: "No problems found", Text: "Nothing was dropped, paused or retransmitted"})
 	}
 	f.findings = append(f.findings, otherJobs...)
+	if ff := f.Result.FastForward; ff.HasSkipped() {
+		f.findings = slices.Insert(f.findings, 0, Finding{Symbol: "info", Title: "This run was fast-forwarded", Text: strings.Join(ff.Describe(), "; ")})
+	}
 	return f.findings[:min(len(f.findings), maxFindings)]
 }
 
@@ -84,6 +87,14 @@ func (f *finder) convertResultFindings() (fixable, remarks []Finding) {
 		}
 	}
 	return fixable, remarks
+}
+
+// labelEstimate marks the headline of a fast-forwarded run.
+func (f *finder) labelEstimate(headline string) string {
+	if f.Result.FastForward.HasSkipped() {
+		return "Estimate: " + headline
+	}
+	return headline
 }
 
 // writeHeadline gives the verdict in one sentence.

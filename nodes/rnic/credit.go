@@ -1,6 +1,7 @@
 package rnic
 
 import (
+	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/nodes/rnic/qp"
 	"github.com/rocemu/rocemu/nodes/wire"
 	"github.com/rocemu/rocemu/report/result"
@@ -59,4 +60,23 @@ func (r *RNIC) RequestTraffic(peer *RNIC, f *plan.Flow) (requests, responses res
 		}
 	}
 	return requests, responses
+}
+
+// Sent returns the frames that a port has sent, as those of queue 0, and their bytes.
+func (r *RNIC) Sent(port int) (frames [8]uint64, bytes uint64) {
+	sent, _ := r.reportTraffic(r.ports[port-1 : port])
+	return [8]uint64{sent.Frames}, sent.Bytes
+}
+
+// UpdateCongestionCounters replaces each counter of marks, CNPs and pauses with the
+// result of update.
+func (r *RNIC) UpdateCongestionCounters(update func(uint64) uint64) {
+	s := &r.stats
+	for _, n := range [...]*uint64{&r.ecnMarked, &s.cnpSent, &s.cnpHandled, &s.cnpIgnored} {
+		*n = update(*n)
+	}
+	for prio := range s.rxPause {
+		s.rxPause[prio], s.txPause[prio] = update(s.rxPause[prio]), update(s.txPause[prio])
+		s.rxPauseTime[prio] = clock.Duration(update(uint64(s.rxPauseTime[prio])))
+	}
 }

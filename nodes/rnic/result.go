@@ -88,7 +88,7 @@ func (r *RNIC) fillFlow(part *result.Part, fl *flow, end clock.Time) {
 	} else if q := fl.qp; q.rc != nil {
 		fp.Responded = q.sawAck || q.sawNak
 		if len(q.flows) == 1 { // otherwise the QP's figures cannot be attributed
-			fp.Retransmitted, fp.BytesDone = q.retransmitted, min(q.rc.Req.AckedBytes(), fl.spec.Size)
+			fp.Retransmitted, fp.BytesDone = q.retransmitted, fl.ackedBytes()
 			fp.LastProgress = q.lastDelivery
 		}
 	}

@@ -128,7 +128,9 @@ func (r *Run) endTime() clock.Time { return clock.Time(r.result.VirtualNS) }
 
 // hasAllRecords reports whether every record up to t was kept, so that the
 // absence of a record proves something.
-func (r *Run) hasAllRecords(t clock.Time) bool { return t < r.recordsUntil && !r.recordsLost }
+func (r *Run) hasAllRecords(t clock.Time) bool {
+	return t < r.recordsUntil && !r.recordsLost && !r.result.FastForward.HasSkipped()
+}
 
 // portOf returns the port that a record names, or nil.
 func (r *Run) portOf(rec *record.Record) *plan.Port {

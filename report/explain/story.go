@@ -285,6 +285,8 @@ func (f *flow) describeTiming() string {
 // describeMissingRecords warns if the records do not cover the flow's life.
 func (f *flow) describeMissingRecords() string {
 	switch r := f.run; {
+	case r.result.FastForward.HasSkipped():
+		return "skipped phases left no records, so pauses and rate cuts count for too little here; for a reliable cause, use --set run.fast_forward=off"
 	case r.recordsUntil == 0:
 		return "no records: events.jsonl is missing or empty"
 	case r.recordsUntil <= f.life.to:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 )
 
@@ -14,6 +15,7 @@ type FastForward struct {
 	SkippedNS    NS      `json:"skipped_ns"`             // Virtual time that was not simulated. If it is 0, the result is exact.
 	ErrorBound   float64 `json:"error_bound"`            // Relative error to expect at most. It rests on measurements and is not a proof.
 	Covers       string  `json:"covers,omitempty"`       // The figures to which the bound applies.
+	Scatters     bool    `json:"scatters,omitempty"`     // The run had congestion or loss, which amplify any small change. That scatter adds to the bound.
 	Extrapolated string  `json:"extrapolated,omitempty"` // The figures that are estimates without a bound.
 	Omitted      string  `json:"omitted,omitempty"`      // The output that describes only the simulated time.
 	Audits       int     `json:"audits"`                 // Phases whose prediction was compared with a simulation.
@@ -58,7 +60,8 @@ func (r *Result) SetFastForward(f *FastForward) {
 		return
 	}
 	f.Note = ""
-	f.Covers = "duration and goodput of each workload line, and mean step times"
+	f.Covers = "end time of each workload line (throughput if it is endless), and mean step times"
+	f.Scatters = r.Totals.CNPs+r.Totals.PauseFrames+r.Totals.DroppedFrames > 0
 	f.Extrapolated = "single flows, FCT distributions, and counters of frames, marks and pauses"
 	f.Omitted = "events, traces, watermarks and hops"
 	for i := range f.Phases {
@@ -110,14 +113,27 @@ func (f *FastForward) Describe() []string {
 	} else if f.Audits == 0 {
 		audits = "not audited"
 	}
-	return []string{
+	lines := []string{
 		fmt.Sprintf("%s skipped in %s; %s", Span(f.SkippedNS), phases, audits),
 		fmt.Sprintf("expected within %s: %s", formatPercent(f.ErrorBound), f.Covers),
 		"without a bound: " + f.Extrapolated,
 		"simulated time only: " + f.Omitted,
 	}
+	if f.Scatters {
+		lines = slices.Insert(lines, 2, "plus the scatter that congestion causes between exact runs too; compare several seeds")
+	}
+	return lines
 }
 
 func formatPercent(fraction float64) string {
 	return strconv.FormatFloat(100*fraction, 'g', 3, 64) + "%"
+}
+
+// Caveat returns one sentence for any view of a result that holds estimates, or "".
+// f may be nil.
+func (f *FastForward) Caveat() string {
+	if !f.HasSkipped() {
+		return ""
+	}
+	return "run.fast_forward skipped part of this run, so times and counters are estimates, and records and watermarks cover only the rest"
 }

@@ -60,12 +60,15 @@ func (s *Samples) Fold(flow int32, start, end clock.Time, st roce.Status, timed 
 }
 
 // Fold adds a latency to its flow's histogram.
-func (l *Latencies) Fold(flow int32, d clock.Duration) {
+func (l *Latencies) Fold(flow int32, d clock.Duration) { l.SpansOf(flow).Add(d) }
+
+// SpansOf returns the histogram of a flow, creating it if necessary.
+func (l *Latencies) SpansOf(flow int32) *Spans {
 	i, ok := slices.BinarySearchFunc(l.Folded, flow, func(f FoldedLatencies, id int32) int { return int(f.Flow - id) })
 	if !ok {
 		l.Folded = slices.Insert(l.Folded, i, FoldedLatencies{Flow: flow})
 	}
-	l.Folded[i].Spans.Add(d)
+	return &l.Folded[i].Spans
 }
 
 // Spans is a sparse log-linear histogram of durations, with 256 buckets per

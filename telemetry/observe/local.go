@@ -115,7 +115,7 @@ func (l *Local) Finish(r *result.Result) (err error) {
 	if l.sampler.Count > 0 {
 		l.sampleCounters(end, l.fabric)
 	}
-	if l.splitter != nil {
+	if l.splitter != nil && !r.FastForward.HasSkipped() { // a split needs every frame of its flow
 		l.taps.Collect()
 		l.splits = l.splitter.Finish(l.fabric.Samples(end))
 	}

@@ -25,9 +25,10 @@ import (
 // Local is a [Source] that runs a plan in this process. Runs are deterministic, so
 // each method runs the plan from the start and keeps only the data that it needs.
 type Local struct {
-	plan   *plan.Plan
-	digest string // of the run being replayed, or empty
-	gate   pauseGate
+	plan      *plan.Plan
+	digest    string // of the run being replayed, or empty
+	estimated bool   // that run was fast-forwarded
+	gate      pauseGate
 }
 
 // NewLocal returns a source that runs p. It writes no captures and exports nothing.
@@ -41,7 +42,7 @@ func NewLocal(p *plan.Plan) *Local {
 // fail rather than describe a run with a different digest.
 func Replay(p *plan.Plan, r *result.Result) *Local {
 	l := NewLocal(p)
-	l.digest = r.Digest
+	l.digest, l.estimated = r.Digest, r.FastForward.HasSkipped()
 	end := clock.Time(r.VirtualNS)
 	stoppedEarly := r.Verdict == result.Limit && clock.Duration(end) < p.Run.Limit
 	if p.Run.Until != plan.UntilIdle || stoppedEarly {
@@ -53,9 +54,14 @@ func Replay(p *plan.Plan, r *result.Result) *Local {
 // Plan implements [Source].
 func (l *Local) Plan() (*plan.Plan, error) { return l.plan, nil }
 
+var errEstimated = errors.New("this view replays every frame, but run.fast_forward skipped some; use -f FILE for an exact run")
+
 // finitePlan returns the plan for a view of the run's end. No one can stop a live
 // fabric here, so it ends when it becomes idle.
 func (l *Local) finitePlan() (*plan.Plan, error) {
+	if l.estimated {
+		return nil, errEstimated
+	}
 	p := *l.plan
 	if p.Run.Until != plan.UntilStopped {
 		return &p, nil
@@ -162,6 +168,9 @@ func (l *Local) ResultDir(ctx context.Context, scratch string) (string, error) {
 
 // Follow implements [Source].
 func (l *Local) Follow(ctx context.Context, f Follower) error {
+	if l.estimated {
+		return errEstimated
+	}
 	p, err := l.finitePlan()
 	if err != nil {
 		p = l.plan // an endless run can be followed until ctx is cancelled

@@ -67,6 +67,20 @@ func (d *DCQCN) Rate(now clock.Time) clock.Rate {
 	return d.rate
 }
 
+// PeekLimit returns the rate at now, or 0 if that is the line rate, and the time of the
+// latest cut. It leaves d unchanged.
+func (d *DCQCN) PeekLimit(now clock.Time) (limit clock.Rate, cutAt clock.Time) {
+	if scratch := *d; scratch.Rate(now) < d.lineRate {
+		limit = scratch.rate
+	}
+	return limit, d.lastCut
+}
+
+// Age makes the timers behave as if the given time had passed in addition.
+func (d *DCQCN) Age(by clock.Duration) {
+	d.lastTimer, d.periodStart = d.lastTimer.Add(-by), d.periodStart.Add(-by)
+}
+
 // Target returns the target rate as of the last call.
 func (d *DCQCN) Target() clock.Rate { return d.target }
 

@@ -122,6 +122,8 @@ func (p *Responder) acceptPayload(now clock.Time, flags uint8, payload uint32, f
 	p.qp.verifyContent(f, p.qp.peerKey, p.msn, p.offset, fx)
 	if f.Has(wire.FlagAckReq) {
 		p.ackSeq, p.ackArrival = p.epsn, p.qp.arrivalOf(f)
+	} else if p.ackSeq == unset {
+		p.ackArrival = p.qp.arrivalOf(f)
 	}
 	p.offset += payload
 	p.epsn++

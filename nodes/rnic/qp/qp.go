@@ -206,8 +206,8 @@ func (c *Context) initFrame(f *wire.Frame, kind wire.Kind, op roce.Opcode, psn w
 	f.Kind, f.TOS, f.TTL, f.Iter = kind, c.tos, 64, 1
 }
 
-// psnsFor returns the number of PSNs that a message of n bytes occupies.
-func (c *Context) psnsFor(n int64) int64 { return max(1, (n+1<<c.mtuShift-1)>>c.mtuShift) }
+// PSNsFor returns the number of PSNs that a message of n bytes occupies.
+func (c *Context) PSNsFor(n int64) int64 { return max(1, (n+1<<c.mtuShift-1)>>c.mtuShift) }
 
 // arrivalOf returns the time at which the last bit of f reached the port.
 func (c *Context) arrivalOf(f *wire.Frame) clock.Time { return f.At.Add(-c.cfg.IngressHalf) }

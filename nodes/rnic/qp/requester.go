@@ -160,7 +160,7 @@ func (r *Requester) initWQE(w *wqe, wr *WR) {
 		length = atomicSize
 	}
 	w.length = uint32(min(max(length, 0), math.MaxUint32))
-	psns := r.qp.psnsFor(length)
+	psns := r.qp.PSNsFor(length)
 	if length < 0 || length > MaxMessage || wr.Verb == roce.Read && psns > wire.MaxOutstanding || wr.Verb >= roce.NumVerbs {
 		w.postErr = roce.LocLenErr
 		return

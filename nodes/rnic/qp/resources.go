@@ -73,7 +73,7 @@ func (p *Responder) acceptResource(verb roce.Verb, x resource, f *wire.Frame, fx
 		p.endPass(oldest)
 		p.finishRun(oldest)
 	}
-	x.op, x.arrival, x.psns = f.Op(), p.qp.arrivalOf(f), uint32(p.qp.psnsFor(int64(x.length)))
+	x.op, x.arrival, x.psns = f.Op(), p.qp.arrivalOf(f), uint32(p.qp.PSNsFor(int64(x.length)))
 	x.first, x.msn, x.index = p.epsn, p.msn, p.nextIndex
 	*oldest = x
 	p.queueRun(p.accepted, 0)

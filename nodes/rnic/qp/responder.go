@@ -35,7 +35,7 @@ type Responder struct {
 	epsn        int64      // sequence number of the expected PSN
 	msn         uint64     // messages completed; the AETH carries the low 24 bits
 	ackSeq      int64      // the pending ACK, or unset
-	ackArrival  clock.Time // when the packet that requested the ACK arrived
+	ackArrival  clock.Time // of the packet that requested that ACK, or else of the latest packet
 	nakAt       clock.Time // when the pending NAK may leave; Never if there is none
 	initialPSN  wire.PSN
 	offset      uint32 // bytes received of the open message

@@ -1,0 +1,166 @@
+package rnic
+
+import (
+	"math/bits"
+	"slices"
+
+	"github.com/rocemu/rocemu/clock"
+	"github.com/rocemu/rocemu/nodes/roce"
+	"github.com/rocemu/rocemu/report/result"
+)
+
+// An Omission is the work that a flow would have done in a skipped phase: either whole
+// requests, or packets from its oldest request on.
+type Omission struct{ Requests, Packets int64 }
+
+// A Gap is a skipped interval of virtual time.
+type Gap struct{ From, To clock.Time }
+
+// Length returns the duration of g.
+func (g Gap) Length() clock.Duration { return g.To.Sub(g.From) }
+
+// timeAt returns the time at which n of total evenly spaced events in g have happened.
+func (g Gap) timeAt(n, total int64) clock.Time {
+	hi, lo := bits.Mul64(uint64(g.Length()), uint64(n))
+	elapsed, _ := bits.Div64(hi, lo, uint64(total))
+	return g.From.Add(clock.Duration(elapsed))
+}
+
+// KeepSchedule calls shift, which must move all times in the state of r across a gap.
+// It then restores the times that do not depend on the progress of the traffic, such
+// as the start of a flow or the end of a computation.
+func (r *RNIC) KeepSchedule(g Gap, shift func()) {
+	var kept []clock.Time
+	timers := slices.Clone(r.flowTimers)
+	r.visitSchedule(func(t *clock.Time) { kept = append(kept, *t) })
+	shift()
+	r.visitSchedule(func(t *clock.Time) { *t, kept = kept[0], kept[1:] })
+	r.flowTimers = r.flowTimers[:0]
+	for _, t := range timers {
+		if t.at >= g.To { // omitRequests replaces the others
+			r.flowTimers.push(t)
+		}
+	}
+}
+
+func (r *RNIC) visitSchedule(visit func(*clock.Time)) {
+	for i := range r.flows {
+		fl := &r.flows[i]
+		visit(&fl.postedAt)
+		for k := range fl.starts {
+			visit(&fl.starts[k])
+		}
+		if fl.qp != nil && !fl.hasMore() && len(fl.starts) == 0 {
+			visit(&fl.qp.lastDelivery)
+		}
+	}
+}
+
+// Bookmark returns the current position in the completions of r.
+func (r *RNIC) Bookmark() result.Bookmark {
+	return result.NewBookmark(&r.stats.samples, &r.stats.latencies)
+}
+
+// Omit accounts for the work that the transfers would have done in a gap, as if they
+// had done it. Every RNIC must have crossed the gap with [RNIC.KeepSchedule]. Omitted
+// requests take as long as those since the bookmarks, which are indexed by RNIC number - 1.
+func Omit(g Gap, transfers []Transfer, omissions []Omission, since []result.Bookmark) {
+	recent := make([]map[int32]*result.Durations, len(since))
+	for i, t := range transfers {
+		switch r, o := t.requester, omissions[i]; {
+		case o.Requests > 0:
+			if recent[r.num-1] == nil {
+				recent[r.num-1] = since[r.num-1].DurationsSince(&r.stats.samples, &r.stats.latencies)
+			}
+			t.omitRequests(g, o.Requests, recent[r.num-1][t.flow.spec.ID])
+		case o.Packets > 0:
+			t.omitPackets(g, o.Packets)
+		case len(t.flow.starts) == 0:
+			t.recoverRate(g)
+		}
+	}
+	// All sleeping flows now wait for later events, so the counters wake nothing.
+	for i, t := range transfers {
+		if n, c := omissions[i].Requests, t.flow.spec.Completed; n > 0 && c != 0 {
+			t.requester.tasks.RaiseBy(c, n)
+		}
+		if n, c := omissions[i].Requests, t.flow.spec.Arrived; n > 0 && c != 0 {
+			t.responder.tasks.RaiseBy(c, n)
+		}
+	}
+}
+
+// recoverRate lets the DCQCN timers of an idle transfer run through a gap.
+func (t Transfer) recoverRate(g Gap) {
+	for _, q := range [...]*queuePair{t.flow.qp, t.far} {
+		if d := q.rate.dcqcn; d != nil {
+			d.Age(g.Length())
+		}
+	}
+}
+
+// omitRequests completes n requests. Those in progress take the place of later ones.
+func (t Transfer) omitRequests(g Gap, n int64, recent *result.Durations) {
+	r, fl := t.requester, t.flow
+	t.countRequests(n)
+	folded := r.stats.samples.Extend(fl.spec.ID, g.From, g.To)
+	folded.Statuses[roce.Success] += n
+	if recent != nil && g.From >= clock.Time(r.plan.Run.Warmup) {
+		folded.Spans.AddScaled(&recent.Completion, n)
+	}
+	if recent != nil && recent.Latency.N > 0 {
+		r.stats.latencies.SpansOf(fl.spec.ID).AddScaled(&recent.Latency, n)
+	}
+	for i := range fl.starts {
+		fl.starts[i] = fl.starts[i].Add(g.Length())
+	}
+	if fl.spec.Interval > 0 {
+		fl.due = fl.due.Add(clock.Duration(n) * fl.spec.Interval)
+		r.flowTimers.push(timer{max(fl.due, g.To), fl.index})
+	}
+	if fl.postedAt != 0 {
+		fl.postedAt = fl.postedAt.Add(g.Length())
+		r.flowTimers.push(timer{max(fl.postedAt, g.To), fl.index})
+	}
+	if r.tasks != nil {
+		r.tasks.Postpone(fl.index, n)
+	}
+}
+
+// omitPackets removes n unsent packets. If they reach beyond the oldest request, the
+// message in progress becomes the rest of the request in which they end.
+func (t Transfer) omitPackets(g Gap, n int64) {
+	r, fl := t.requester, t.flow
+	unsent, _ := t.transportPair().Remainder()
+	end := unsent
+	for ; end <= n; end += fl.qp.rc.PSNsFor(fl.spec.Size) {
+		start, now := fl.starts[0], g.timeAt(end, n)
+		r.stats.samples.Fold(fl.spec.ID, start, now, roce.Success, start >= clock.Time(r.plan.Run.Warmup))
+		fl.starts = append(slices.Delete(fl.starts, 0, 1), now)
+		t.countRequests(1)
+	}
+	t.transportPair().Resize(end - n - unsent)
+}
+
+// countRequests counts n requests as posted, received and completed.
+func (t Transfer) countRequests(n int64) {
+	fl, far := t.flow, t.far
+	fl.posted, fl.completed = fl.posted+n, fl.completed+n
+	far.recvMessages, far.recvBytes = far.recvMessages+n, far.recvBytes+n*fl.spec.Size
+	switch c := &t.responder.counters; fl.spec.Verb {
+	case roce.Write, roce.WriteImm:
+		c.RxWriteRequests += uint64(n)
+	case roce.Read:
+		c.RxReadRequests += uint64(n)
+	}
+}
+
+// ackedBytes returns the acknowledged payload of the oldest request of fl, including
+// any that was omitted. fl must have its QP to itself.
+func (fl *flow) ackedBytes() int64 {
+	req := &fl.qp.rc.Req
+	if req.Outstanding() == 0 {
+		return 0
+	}
+	return min(max(fl.spec.Size-req.OldestLength()+req.AckedBytes(), 0), fl.spec.Size)
+}

@@ -1,0 +1,153 @@
+package rnic
+
+import (
+	"github.com/rocemu/rocemu/clock"
+	"github.com/rocemu/rocemu/nodes/rnic/qp"
+	"github.com/rocemu/rocemu/nodes/roce"
+	"github.com/rocemu/rocemu/topology/plan"
+)
+
+// A Transfer is both ends of an RC flow that has begun and has not ended. It lets a
+// fast-forwarded run measure the flow and omit some of its work. Its methods may be
+// called only between two steps of the engine.
+type Transfer struct {
+	requester, responder *RNIC
+	flow                 *flow
+	far                  *queuePair // at the responder
+}
+
+// Progress is what a [Transfer] has delivered so far.
+type Progress struct {
+	Packets, Messages   int64
+	PacketAt, MessageAt clock.Time // when the latest of them arrived
+	Limit               clock.Rate // set by DCQCN; 0 at the line rate
+	CutAt               clock.Time // when DCQCN last lowered Limit
+}
+
+// An Outlook is the work that a [Transfer] has left.
+type Outlook struct {
+	Flow                *plan.Flow
+	Posted, Outstanding int64      // requests
+	Due                 clock.Time // earliest start of the next request; Never if there is none
+	LineRate            clock.Rate
+	RequestPackets      int64 // in a whole request
+	Unsent              int64 // packets of the oldest request; 0 if it cannot omit any now
+	// Continuous means that the flow can omit packets beyond its oldest request.
+	// Between two requests it pauses for about the time of GapPackets.
+	Continuous bool
+	GapPackets int32
+	ObeysCNPs  bool // both ends use DCQCN
+}
+
+// A Survey describes the work of some RNICs at one instant.
+type Survey struct {
+	Transfers []Transfer
+	// Milestones counts the flows that have begun, the flows that have ended, and the
+	// runs of tasks. While it stays the same, so does Transfers.
+	Milestones int64
+	// Next is the earliest time at which a flow is due to begin or a computation ends.
+	Next clock.Time
+	// Unsupported names traffic in progress whose work cannot be omitted, or is empty.
+	Unsupported string
+}
+
+// AddToSurvey adds the flows and tasks of r to s. rnics is indexed by RNIC number - 1.
+func (r *RNIC) AddToSurvey(s *Survey, rnics []*RNIC) {
+	if r.tasks != nil {
+		s.Milestones += r.tasks.Runs()
+	}
+	for _, t := range r.flowTimers {
+		if t.id < 0 || r.flows[t.id].posted == 0 {
+			s.Next = min(s.Next, t.at)
+		}
+	}
+	for i := range r.flows {
+		switch fl := &r.flows[i]; {
+		case fl.posted == 0 && (fl.udp == nil || fl.udp.sent == 0):
+		case len(fl.starts) == 0 && (!fl.hasMore() || fl.failed && fl.isEndless()):
+			s.Milestones += 2
+		default:
+			s.Milestones++
+			peer := rnics[fl.spec.To-1]
+			if what := r.findUnsupported(fl, peer); what != "" {
+				s.Unsupported = what
+			} else {
+				s.Transfers = append(s.Transfers, Transfer{r, peer, fl, &peer.qps[r.plan.QPs[fl.spec.QP].BQPN-firstQPN]})
+			}
+		}
+	}
+}
+
+// findUnsupported names the property of fl that rules out omitting its work, if any.
+func (r *RNIC) findUnsupported(fl *flow, peer *RNIC) string {
+	if fl.qp == nil {
+		return "TCP or UDP traffic"
+	}
+	switch verb, spec := fl.spec.Verb, &r.plan.QPs[fl.spec.QP]; {
+	case len(spec.Flows) > 1:
+		return "flows that share a QP"
+	case verb >= roce.CmpSwap:
+		return "atomics"
+	case r.nic.Congestion == "swift" || peer.nic.Congestion == "swift":
+		return "flows under Swift"
+	case verb != roce.Write && verb != roce.Read && (spec.BParams.RecvRepost != 0 || peer.nic.QP.RecvRepost != 0 || spec.BParams.RecvBatch > 1):
+		return "flows whose receives can run out"
+	}
+	return ""
+}
+
+// Flow returns the description of t in the plan.
+func (t Transfer) Flow() *plan.Flow { return t.flow.spec }
+
+func (t Transfer) transportPair() qp.Pair {
+	return qp.Pair{Req: &t.flow.qp.rc.Req, Resp: &t.far.rc.Resp}
+}
+
+// Progress returns what t has delivered before now.
+func (t Transfer) Progress(now clock.Time) Progress {
+	if t.far.rc == nil {
+		return Progress{}
+	}
+	p, sender := Progress{Messages: t.far.recvMessages, MessageAt: t.far.lastDelivery}, t.flow.qp
+	if t.flow.spec.Verb == roce.Read {
+		p.Packets, p.PacketAt, sender = sender.rc.Req.Acked(), sender.lastDelivery, t.far
+	} else {
+		p.Packets, p.PacketAt = t.far.rc.Resp.Arrivals()
+	}
+	if d := sender.rate.dcqcn; d != nil {
+		p.Limit, p.CutAt = d.PeekLimit(now)
+	}
+	return p
+}
+
+// Outlook returns the work that t has left.
+func (t Transfer) Outlook() Outlook {
+	r, fl, spec := t.requester, t.flow, t.flow.spec
+	o := Outlook{
+		Flow: spec, Posted: fl.posted, Outstanding: fl.posted - fl.completed, Due: clock.Never,
+		ObeysCNPs: r.usesDCQCN() && t.responder.usesDCQCN(),
+		LineRate:  r.dev.Ports[spec.Ports.Src].Rate, RequestPackets: fl.qp.rc.PSNsFor(spec.Size),
+	}
+	if fl.hasMore() {
+		o.Due = max(fl.due, fl.postedAt)
+	}
+	if t.far.rc == nil {
+		return o
+	}
+	unsent, travelling := t.transportPair().Remainder()
+	independent := spec.Waits == nil && spec.Completed == 0 && spec.Arrived == 0 && spec.Interval == 0 && r.nic.Host.PerRequest == 0
+	o.Unsent, o.Continuous = unsent, unsent > 0 && independent && t.transportPair().CanHold(spec.Size)
+	if spec.Window == 1 {
+		o.GapPackets = 2 * int32(travelling+1) // a round trip
+	}
+	return o
+}
+
+// Counter returns the value of a counter in the task graph of r.
+func (r *RNIC) Counter(c plan.Counter) int64 { return r.tasks.Value(c) }
+
+// CounterRoom returns how far a counter in the task graph of r may rise without waking
+// a task, or a flow that is not in ignored.
+func (r *RNIC) CounterRoom(c plan.Counter, ignored map[*plan.Flow]bool) int64 {
+	return r.tasks.Room(c, func(i int32) bool { return ignored[r.flows[i].spec] })
+}
