@@ -38,7 +38,7 @@ type Config struct {
 
 // A Carrier connects the engines of a run that spans several processes.
 type Carrier interface {
-	// Exchange is the barrier before window n (W4, W5). It sends mine and the
+	// Exchange is barrier number n, from 0 (W4, W5). It sends mine and the
 	// frames from [Engine.TakeRemote] to the other processes, passes their frames
 	// to [Engine.Deliver], and returns the merged summary of all processes.
 	Exchange(ctx context.Context, e *Engine, n uint64, mine Summary) (Summary, error)
@@ -56,8 +56,8 @@ type Gate interface {
 	// there instead (W0). Otherwise Await has scheduled exactly the faults before
 	// end in e's actors.
 	//
-	// Await may call [Engine.Stop], provided that every process learns of the stop
-	// before its grant passes that time.
+	// Await may call [Engine.Stop] and [Engine.ShortenStretch], provided that every
+	// process learns of the reason before its grant passes that time.
 	Await(ctx context.Context, e *Engine, start, end clock.Time) (fault clock.Time, err error)
 }
 
@@ -67,29 +67,35 @@ type Outside interface {
 	// Summarise adds the source's next event to the summary of this process.
 	Summarise(s Summary) Summary
 	// Advance runs before the actors do in each window. It may give them work at
-	// start or later; see [Engine.Wake].
+	// start or later; see [Engine.Wake]. In a cluster it runs only in stretches of
+	// one window; see [Summary.Programs].
 	Advance(start, end clock.Time) error
 }
 
-// An Engine advances the actors that one process hosts. It proceeds in steps,
-// each of which is a window or a round. The exported fields are optional.
+// An Engine advances the actors that one process hosts. Each call of
+// [Engine.Step] runs a window, a round or, in a cluster, a stretch. The exported fields are optional.
 type Engine struct {
-	Carrier Carrier // required if other processes host some of the actors
-	Gate    Gate
-	Outside Outside // cannot be combined with Stride
+	Carrier   Carrier // required if other processes host some of the actors
+	Gate      Gate
+	Outside   Outside   // does not run in rounds
+	Placement Placement // lets a slot run more than a window between meetings
 
-	// Observe is called before each step with its start time and window number.
+	// Observe is called by each Step with its start time and window number.
 	// It may read the actors but must not modify them.
 	Observe func(start clock.Time, n uint64)
+	// Collect is Observe and Cut for one slot of a cluster. It is called before each
+	// window or round of a stretch with its start, and returns a later time that it
+	// must not cross. After the stretch it is called with the last instant executed.
+	Collect func(at clock.Time) (cut clock.Time)
 	// Ending is called once, instead of Observe, when the run ends. All events
 	// before at have been executed.
 	Ending func(at clock.Time, n uint64)
-	// Cut is a time that no step crosses, so Observe gets to see the state with
+	// Cut is a time that no Step crosses, so Observe gets to see the state with
 	// exactly the events before Cut executed. Observe may move it forward. It must
 	// be the same in every process.
 	Cut clock.Time
 	// Stride is the maximum number of windows in a round. Values below 4 disable
-	// rounds. It must be the same in every process.
+	// rounds.
 	Stride int
 	// ChooseWorkers is called before each window or visit that is busy enough to
 	// run in parallel, and returns how many of the workers to use. It may call
@@ -108,18 +114,19 @@ type Engine struct {
 	prefetchers []Prefetcher // nil in a small fabric
 
 	// Position in virtual time.
-	now     clock.Time // all events before now have been executed
-	windows uint64     // see Windows
-	stopAt  clock.Time // see Stop; Never if unset
-	holdAt  clock.Time // see HoldAt; 0 if unset
+	now       clock.Time // all events before now have been executed
+	windows   uint64     // see Windows
+	exchanges Exchanges
+	stopAt    clock.Time // see Stop; Never if unset
+	holdAt    clock.Time // see HoldAt; 0 if unset
 
-	// The current step.
-	merged      Summary // of all processes, at the start of the step
-	stepWindows int     // length in windows; more than 1 makes the step a round
-	resumed     bool    // merged and stepWindows come from a checkpoint
-	active      []int32 // devices with events in the current window
-	exclusive   bool    // the two ends of a channel never run concurrently
-	rounds      *rounds // nil until the first round
+	// The current call of Step.
+	merged     Summary    // of all processes, at its start
+	hasMet     bool       // merged is already that of the next call
+	stretchEnd clock.Time // see StretchEnd
+	active     []int32    // devices with events in the current window
+	exclusive  bool       // the two ends of a channel never run concurrently
+	rounds     *rounds    // nil until the first round
 
 	workers []worker // workers[0] belongs to the goroutine that calls Step
 	pool    *pool    // nil if there is only one worker
@@ -221,8 +228,8 @@ func (e *Engine) Wake(d int32, t clock.Time) {
 // Now returns the time up to which events have been executed.
 func (e *Engine) Now() clock.Time { return e.now }
 
-// Windows returns the number of windows executed. With a Carrier it counts
-// exchanges instead, and a round of n windows takes n+1 of them.
+// Windows returns the number of windows executed. In a cluster, each stretch adds
+// those of the slot that executed the most.
 func (e *Engine) Windows() uint64 { return e.windows }
 
 // Workers returns the maximum number of goroutines that run actors.

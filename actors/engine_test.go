@@ -78,15 +78,12 @@ func TestRestoredRunMatchesOriginal(t *testing.T) {
 		first := engine(t, actortest.New(spec(seed)), 1)
 		cut := 1 + clock.Mix(seed, 1, 2)%whole.Windows()
 		var blobs [][]byte
-		var now clock.Time
 		var merged actors.Summary
-		wide := 0
 		first.Observe = func(start clock.Time, n uint64) {
 			if n != cut {
 				return
 			}
-			now = first.Now()
-			merged, wide = first.Merged()
+			merged = first.Merged()
 			for _, d := range first.Local() {
 				var w snap.Writer
 				first.SnapshotDevice(d, &w)
@@ -105,7 +102,7 @@ func TestRestoredRunMatchesOriginal(t *testing.T) {
 				t.Fatalf("seed %d: device %d is not canonical after restore", seed, d)
 			}
 		}
-		second.Resume(now, cut, merged, wide)
+		second.Resume(merged, actors.Exchanges{})
 		run(t, second)
 		if second.Digest() != whole.Digest() || second.Windows() != whole.Windows() {
 			t.Errorf("seed %d cut at window %d: digest %x after %d windows, uninterrupted %x after %d",
@@ -114,62 +111,10 @@ func TestRestoredRunMatchesOriginal(t *testing.T) {
 	}
 }
 
-// mesh is a lossless in-memory Carrier.
-type mesh struct {
-	mu   sync.Mutex
-	cond *sync.Cond
-	n    int
-	in   int
-	gen  int
-	sum  actors.Summary
-	last actors.Summary
-	mail map[int32][]actors.Remote
-	prev map[int32][]actors.Remote
-}
-
-func newMesh(n int) *mesh {
-	m := &mesh{n: n, mail: map[int32][]actors.Remote{}}
-	m.cond = sync.NewCond(&m.mu)
-	return m
-}
-
-func (m *mesh) Exchange(_ context.Context, e *actors.Engine, _ uint64, mine actors.Summary) (actors.Summary, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	e.TakeRemote(func(r actors.Remote) {
-		r.Frames = append([]wire.Frame(nil), r.Frames...)
-		r.Late = append([]wire.Frame(nil), r.Late...)
-		m.mail[r.Dst] = append(m.mail[r.Dst], r)
-	})
-	if m.in == 0 {
-		m.sum = mine
-	} else {
-		m.sum.Merge(mine)
-	}
-	m.in++
-	gen := m.gen
-	if m.in == m.n {
-		m.in, m.gen, m.last = 0, m.gen+1, m.sum
-		m.prev, m.mail = m.mail, map[int32][]actors.Remote{}
-		m.cond.Broadcast()
-	}
-	for gen == m.gen {
-		m.cond.Wait()
-	}
-	for _, d := range e.Local() {
-		for _, r := range m.prev[d] {
-			if err := e.Deliver(r); err != nil {
-				return m.last, err
-			}
-		}
-	}
-	return m.last, nil
-}
-
 func TestDigestOverProcesses(t *testing.T) {
 	want, _ := actortest.New(spec(9)).Oracle()
 	for _, procs := range []int{2, 3, 5} {
-		m := newMesh(procs)
+		m := actortest.NewMesh(procs)
 		var wg sync.WaitGroup
 		sums := make([]actors.Digest, procs)
 		wins := make([]uint64, procs)

@@ -1,10 +1,6 @@
 package actors
 
-import (
-	"context"
-
-	"github.com/rocemu/rocemu/clock"
-)
+import "github.com/rocemu/rocemu/clock"
 
 // The package documentation introduces rounds. They are safe because hubs receive
 // frames only from the other devices, and vice versa. Once one side has run up to
@@ -15,9 +11,8 @@ import (
 // rounds holds the state that the engine needs only for rounds.
 type rounds struct {
 	partition
-	reverse   bool    // direction of the current visit; see visitOrder
-	actorsRun int     // calls of Advance in the previous visit; see countActorsRun
-	merged    Summary // result of the latest exchange within the round
+	reverse   bool // direction of the current visit; see visitOrder
+	actorsRun int  // calls of Advance in the previous visit; see countActorsRun
 }
 
 // An interval is the span of virtual time [start, end).
@@ -37,11 +32,8 @@ const (
 	transitPhase                    // transit devices
 )
 
-// The shortest rounds, in windows, that are faster than single windows.
-const (
-	minRound      = 4 // with a carrier; also the smallest Stride that enables rounds
-	minLocalRound = 2 // in a single process
-)
+// minRound is the smallest Stride that enables rounds.
+const minRound = 4
 
 // prepareRounds partitions the fabric on first use, and reports whether it can
 // run in rounds.
@@ -60,24 +52,17 @@ func (e *Engine) prepareRounds() bool {
 	return true
 }
 
-// chooseStepWindows returns the number of windows in the step that starts at
-// s.Next and may not pass limit. It uses only values that all processes share.
-func (e *Engine) chooseStepWindows(s *Summary, limit clock.Time) int {
+// chooseRoundLength returns the number of windows to run from s.Next without
+// passing limit. The last may be a partial one. More than one make a round.
+func (e *Engine) chooseRoundLength(s *Summary, limit clock.Time) int {
 	if e.Stride < minRound || limit <= s.Next || s.isIdle() {
 		return 1
 	}
-	room, w := e.clampToHold(limit).Sub(s.Next), e.cfg.Window
-	var n, shortest int64
-	if e.Carrier == nil {
-		// End on a multiple of Stride. The last window may be a partial one.
-		n = min(int64(e.Stride)-int64(e.windows%uint64(e.Stride)), int64((room+w-1)/w))
-		shortest = minLocalRound
-	} else {
-		// Use an even number: a visit costs two exchanges even for one window.
-		n = min(int64(e.Stride), int64(room/w)) &^ 1
-		shortest = minRound
+	n := int64(e.Stride)
+	if !e.isSlot() { // end on a multiple of Stride
+		n -= int64(e.windows % uint64(e.Stride))
 	}
-	if n < shortest {
+	if n = min(n, int64((limit.Sub(s.Next)-1)/e.cfg.Window)+1); n == 1 {
 		return 1
 	}
 	if !e.prepareRounds() {
@@ -88,69 +73,33 @@ func (e *Engine) chooseStepWindows(s *Summary, limit clock.Time) int {
 }
 
 // runRound executes [start, end) as a round. It stops early if the work runs out.
-func (e *Engine) runRound(ctx context.Context, start, end clock.Time) error {
+func (e *Engine) runRound(start, end clock.Time) {
 	w := e.cfg.Window
 	e.exclusive = true
 	// The first visit only gives the other devices their lead over the hubs.
 	e.runVisit(visit{hubs: interval{start, start}, others: interval{start, min(start.Add(w), end)}}, unitPhase|transitPhase)
 	for t := start; t < end; t = t.Add(2 * w) {
-		if t > start && e.shouldEndRound(t) {
+		if t > start && e.shouldEndRound() {
 			end = min(end, t.Add(w)) // let the hubs catch up
 		}
 		v := visit{
 			hubs:   interval{t, min(t.Add(2*w), end)},
 			others: interval{min(t.Add(w), end), min(t.Add(3*w), end)},
 		}
-		if e.Carrier == nil {
-			e.runVisit(v, unitPhase|transitPhase)
-		} else if err := e.runDistributedVisit(ctx, v); err != nil {
-			return err
-		}
+		e.runVisit(v, unitPhase|transitPhase)
 	}
 	e.drainAllMailboxes()
 	e.now = end
-	if e.Carrier == nil {
-		e.windows += uint64((end.Sub(start) + w - 1) / w)
-	} else {
-		e.windows++
-	}
-	return nil
+	e.windows += uint64((end.Sub(start) + w - 1) / w)
 }
 
-// runDistributedVisit runs a visit with an exchange before each phase.
-func (e *Engine) runDistributedVisit(ctx context.Context, v visit) error {
-	if err := e.exchangeMidRound(ctx, v.hubs.start); err != nil {
-		return err
-	}
-	e.runVisit(v, unitPhase)
-	if err := e.exchangeMidRound(ctx, v.others.start); err != nil {
-		return err
-	}
-	e.runVisit(v, transitPhase)
-	return nil
-}
-
-// exchangeMidRound exchanges the frames of the previous phase with the other
-// processes. None of these frames may arrive before now.
-func (e *Engine) exchangeMidRound(ctx context.Context, now clock.Time) (err error) {
-	e.now = now
-	e.windows++
-	e.drainAllMailboxes()
-	e.rounds.merged, err = e.exchangeSummaries(ctx)
-	return err
-}
-
-// shouldEndRound reports whether to end the round early, given that the hubs have
-// reached time t. Only Step can skip idle time or end the run.
+// shouldEndRound reports whether to end the round early. A round can neither skip
+// idle time nor end the run.
 //
 // Checking once per visit is often enough: the round then stops less than four
 // windows after the last work, which is within [Config.Settle].
-func (e *Engine) shouldEndRound(t clock.Time) bool {
+func (e *Engine) shouldEndRound() bool {
 	e.countActorsRun()
-	if e.Carrier != nil { // all processes must decide alike
-		s := &e.rounds.merged
-		return s.Next >= t.Add(2*e.cfg.Window) || s.isIdle()
-	}
 	if e.rounds.actorsRun == 0 {
 		return true
 	}
@@ -170,7 +119,7 @@ func (e *Engine) countActorsRun() {
 	}
 }
 
-// nothingPending reports whether the fabric is idle or has no event left at
+// nothingPending reports whether the fabric may be idle or has no event left at
 // all. It does not see frames that are still in mailboxes.
 func (e *Engine) nothingPending() bool {
 	noWork, noEvents, outstanding := true, true, int64(0)
@@ -182,7 +131,7 @@ func (e *Engine) nothingPending() bool {
 			return false
 		}
 	}
-	return noEvents || outstanding == 0
+	return noEvents || outstanding == 0 || e.isSlot() // a slot's count is only part of the sum
 }
 
 // runVisit runs the given phases of a visit, in parallel if the previous visit

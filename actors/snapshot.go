@@ -15,20 +15,16 @@ import (
 // from snapshots taken between two calls of Step.
 func (e *Engine) SetClock(now clock.Time, n uint64) { e.now, e.windows = now, n }
 
-// Merged returns the merged summary that the current step is based on, and the
-// step's length in windows. It is valid during Observe and [Gate.Await]. A
-// checkpoint stores both values for [Engine.Resume].
-func (e *Engine) Merged() (s Summary, windows int) { return e.merged, e.stepWindows }
+// Merged returns the summary of the last meeting. It is valid during Observe and
+// [Gate.Await]. A checkpoint stores it for [Engine.Resume].
+func (e *Engine) Merged() Summary { return e.merged }
 
-// Resume is like SetClock for snapshots taken during Observe, that is, after the
-// exchange for window n. s and windows are the values that [Engine.Merged]
-// returned then. The next Step uses them instead of repeating the exchange.
-func (e *Engine) Resume(now clock.Time, n uint64, s Summary, windows int) {
-	e.SetClock(now, n)
-	e.merged, e.stepWindows, e.resumed = s, max(1, windows), true
-	if windows > 1 && !e.prepareRounds() {
-		panic("actors: cannot resume a round in a fabric that is not bipartite")
-	}
+// Resume is like SetClock for snapshots taken during Observe, that is, after a
+// meeting. It takes the values that [Engine.Merged] and [Engine.Exchanges]
+// returned then. The next Step does not repeat the meeting.
+func (e *Engine) Resume(s Summary, done Exchanges) {
+	e.SetClock(s.Reached, s.Windows)
+	e.merged, e.exchanges, e.hasMet = s, done, true
 }
 
 // deviceTimes lists the times that the engine keeps for d, in snapshot order.
@@ -109,7 +105,7 @@ func (c *channel) snapshot(w *snap.Writer) {
 // restore replaces the contents of c, using w's chunks.
 func (c *channel) restore(r *snap.Reader, w *worker) error {
 	empty := newChannel(0, c.src, c.dst, c.srcPort, c.dstPort)
-	empty.remote = c.remote
+	empty.remote, empty.tap, empty.slowPublish = c.remote, c.tap, c.tap != nil
 	*c = *empty
 	c.popped, c.wonAt, c.latePublished = r.U64(), r.Time(), r.U64()
 	c.pushed = c.popped

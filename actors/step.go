@@ -51,10 +51,10 @@ func (e *Engine) Run(ctx context.Context) (Result, error) {
 	}
 }
 
-// Step executes one window or one round and returns [Running]. If the run has
+// Step executes one window, round or stretch and returns [Running]. If the run has
 // ended or is held, it executes nothing and returns the reason.
 func (e *Engine) Step(ctx context.Context) (Result, error) {
-	if ctx.Err() != nil && e.Carrier == nil && e.Gate == nil {
+	if ctx.Err() != nil && !e.isSlot() {
 		e.Stop(e.now)
 	}
 	s, err := e.agreeOnStep(ctx)
@@ -84,33 +84,31 @@ func (e *Engine) isHeld(start clock.Time) bool { return e.holdAt > 0 && start >=
 
 // agreeOnStep returns the summary from which every process derives the same next
 // step, once the gate has allowed that step.
-func (e *Engine) agreeOnStep(ctx context.Context) (s Summary, err error) {
-	resumed := e.resumed
-	if resumed {
-		s, e.resumed = e.merged, false // the checkpoint was taken after the exchange
-	} else if s, err = e.exchangeSummaries(ctx); err != nil {
-		return s, err
+func (e *Engine) agreeOnStep(ctx context.Context) (Summary, error) {
+	if !e.hasMet {
+		if err := e.meetSlots(ctx, e.now); err != nil {
+			return Summary{}, err
+		}
 	}
+	e.hasMet = false
+	s := e.merged
 	if e.Gate == nil {
-		e.stepWindows = 1 // executeStep may lengthen the step
 		return s, nil
 	}
-	return e.awaitGate(ctx, s, resumed)
+	s.Stop = min(s.Stop, e.stopAt)
+	return e.awaitGate(ctx, s)
 }
 
-// awaitGate blocks until the gate allows the step that s implies. The gate may
-// reveal a fault or a stop that changes the step; awaitGate then amends s and
-// tries again. It also sets e.stepWindows, unless a checkpoint has fixed it,
-// because a round must be granted as a whole.
-func (e *Engine) awaitGate(ctx context.Context, s Summary, lengthFixed bool) (Summary, error) {
+// awaitGate blocks until the gate allows the stretch that s implies. The gate may
+// reveal a fault or a stop that changes the stretch; awaitGate then amends s and
+// tries again.
+func (e *Engine) awaitGate(ctx context.Context, s Summary) (Summary, error) {
 	for !e.isHeld(s.Next) {
 		runEnd, reason := e.predictEnd(&s)
-		if !lengthFixed {
-			e.stepWindows = e.chooseStepWindows(&s, min(runEnd, e.Cut))
-		}
+		e.stretchEnd = e.chooseStretchEnd(&s, runEnd)
 		e.merged = s // the gate may call Merged or IdleAt
 		start := min(s.Next, runEnd)
-		fault, err := e.Gate.Await(ctx, e, start, e.stepEnd(s.Next, runEnd))
+		fault, err := e.Gate.Await(ctx, e, start, e.stretchEnd)
 		switch {
 		case err != nil:
 			return s, err
@@ -127,11 +125,6 @@ func (e *Engine) awaitGate(ctx context.Context, s Summary, lengthFixed bool) (Su
 	return s, nil
 }
 
-// stepEnd returns the end of a step that begins at start and may not pass limit.
-func (e *Engine) stepEnd(start, limit clock.Time) clock.Time {
-	return min(start.Add(clock.Duration(e.stepWindows)*e.cfg.Window), e.clampToHold(limit))
-}
-
 // clampToHold returns t, or the time set by HoldAt if that is earlier.
 func (e *Engine) clampToHold(t clock.Time) clock.Time {
 	if e.isHeld(t) {
@@ -142,7 +135,6 @@ func (e *Engine) clampToHold(t clock.Time) clock.Time {
 
 // endRun moves the clock to the end of the run and returns the result.
 func (e *Engine) endRun(at clock.Time, reason End) Result {
-	e.stepWindows = 1
 	if e.Ending != nil {
 		e.Ending(at, e.windows)
 	}
@@ -150,28 +142,40 @@ func (e *Engine) endRun(at clock.Time, reason End) Result {
 		at = e.merged.LastWork
 	}
 	e.now = max(at, e.now)
-	return Result{End: reason, At: e.now, LastWork: e.merged.LastWork, Summary: e.merged}
+	s := e.merged
+	s.Reached, s.Windows = 0, 0 // these depend on how time was divided
+	return Result{End: reason, At: e.now, LastWork: s.LastWork, Summary: s}
 }
 
-// executeStep runs a window or a round from start, without passing limit or Cut.
+// executeStep runs a window, round or stretch from start, without passing limit or Cut.
 func (e *Engine) executeStep(ctx context.Context, start, limit clock.Time) error {
 	if e.Cut > start {
 		limit = min(limit, e.Cut)
 	}
-	if e.Gate == nil { // chosen this late because Observe may have moved Cut
-		e.stepWindows = e.chooseStepWindows(&e.merged, limit)
+	limit = e.clampToHold(limit)
+	if e.isSlot() {
+		if e.Gate == nil {
+			e.stretchEnd = e.chooseStretchEnd(&e.merged, limit)
+		}
+		return e.runStretch(ctx, start, min(e.stretchEnd, limit))
 	}
-	end := e.stepEnd(start, limit)
-	if e.stepWindows > 1 {
-		return e.runRound(ctx, start, end)
-	}
-	if e.Outside != nil {
-		if err := e.Outside.Advance(start, end); err != nil {
+	windows := e.chooseRoundLength(&e.merged, limit)
+	if e.Outside != nil && windows == 1 {
+		if err := e.Outside.Advance(start, min(start.Add(e.cfg.Window), limit)); err != nil {
 			return err
 		}
 	}
-	e.runWindow(end)
+	e.runWindowOrRound(start, limit, windows)
 	return nil
+}
+
+// runWindowOrRound executes a number of windows from start, without passing limit.
+func (e *Engine) runWindowOrRound(start, limit clock.Time, windows int) {
+	if end := min(start.Add(clock.Duration(windows)*e.cfg.Window), limit); windows > 1 {
+		e.runRound(start, end)
+	} else {
+		e.runWindow(end)
+	}
 }
 
 // minParallel is the number of active actors below which a single worker is

@@ -1,10 +1,6 @@
 package actors
 
-import (
-	"context"
-
-	"github.com/rocemu/rocemu/clock"
-)
+import "github.com/rocemu/rocemu/clock"
 
 // A Summary aggregates the [Status] of many actors, and the frames in flight
 // between them. Every process derives the next window and the end of the run
@@ -15,6 +11,11 @@ type Summary struct {
 	LastEvent                 clock.Time // maximum
 	Outstanding               int64      // sum
 	Stop                      clock.Time // earliest requested stop, or Never
+	Reached                   clock.Time // maximum of [Engine.Now]
+	Windows                   uint64     // maximum of [Engine.Windows]
+	// Programs is set once a real program has attached to any slot. It can send
+	// frames anywhere, so from then on every stretch is one window.
+	Programs bool
 }
 
 // Merge adds the summary of another process to s.
@@ -27,6 +28,9 @@ func (s *Summary) Merge(o Summary) {
 	s.LastEvent = max(s.LastEvent, o.LastEvent)
 	s.Outstanding += o.Outstanding
 	s.Stop = min(s.Stop, o.Stop)
+	s.Reached = max(s.Reached, o.Reached)
+	s.Windows = max(s.Windows, o.Windows)
+	s.Programs = s.Programs || o.Programs
 }
 
 // isIdle reports whether all requests have completed and no work is pending.
@@ -45,6 +49,7 @@ func (s *Summary) isStuck() bool {
 // other processes (W3).
 func (e *Engine) localSummary() Summary {
 	s := Summary{Next: clock.Never, NextWork: clock.Never, NextFault: clock.Never, Stop: e.stopAt}
+	s.Reached, s.Windows, s.Programs = e.now, e.windows, e.merged.Programs
 	for _, d := range e.local {
 		s.Next = min(s.Next, e.nextEvent[d])
 		s.NextWork = min(s.NextWork, e.nextWork[d])
@@ -63,25 +68,6 @@ func (e *Engine) localSummary() Summary {
 		s.NextWork = min(s.NextWork, c.firstWork)
 	}
 	return s
-}
-
-// exchangeSummaries exchanges frames and summaries with the other processes, if
-// there are any, and returns the merged summary.
-func (e *Engine) exchangeSummaries(ctx context.Context) (Summary, error) {
-	s := e.localSummary()
-	if e.Outside != nil {
-		s = e.Outside.Summarise(s)
-	}
-	if e.Carrier == nil {
-		return s, nil
-	}
-	if e.Gate != nil { // every process learns of a stop from its own gate
-		s.Stop = clock.Never
-	}
-	merged, err := e.Carrier.Exchange(ctx, e, e.windows, s)
-	e.remote = e.remote[:0]
-	merged.Stop = min(merged.Stop, e.stopAt)
-	return merged, err
 }
 
 // predictEnd returns when and why the run ends unless an earlier event changes

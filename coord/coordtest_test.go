@@ -51,6 +51,7 @@ func (m relays) Layout(s *ledger.RunSpec) (*leader.Layout, error) {
 	}
 	fab := actortest.New(f.Spec)
 	l := &leader.Layout{Hash: blob.Sum([]byte(s.Files[0].Text)), Names: fab.Config.Names, Window: fab.Window}
+	l.Divide = func(owner []int32) actors.Division { return fab.Divide(owner, 4*fab.Window) }
 	for d := range l.Names {
 		l.Groups = append(l.Groups, leader.Group{Devices: []int32{int32(d)}, Weight: int64(len(fab.Config.Cables[d]))})
 	}

@@ -39,8 +39,10 @@ func (m *simModel) Layout(s *ledger.RunSpec) (*leader.Layout, error) {
 	f := actortest.New(spec)
 	l := &leader.Layout{Hash: blob.Sum([]byte(s.Files[0].Text)), Names: f.Config.Names, Window: f.Window, End: f.Config.Limit}
 	for d := range l.Names {
-		l.Groups = append(l.Groups, leader.Group{Devices: []int32{int32(d)}, Weight: int64(len(f.Config.Cables[d]))})
+		g := leader.Group{Devices: []int32{int32(d)}, Weight: int64(len(f.Config.Cables[d])), Pod: spec.PodOf(d)}
+		l.Groups = append(l.Groups, g)
 	}
+	l.Divide = func(owner []int32) actors.Division { return f.Divide(owner, m.w.plan.stretch) }
 	return l, nil
 }
 
@@ -63,9 +65,7 @@ func (m *simModel) Build(s *ledger.RunSpec, hosted func(int32) bool, workers int
 		return nil, err
 	}
 	x.e, e.Observe = e, x.observe
-	if s.Batch {
-		e.Stride = m.w.plan.stride
-	}
+	e.Stride = m.w.plan.stride
 	return x, nil
 }
 
@@ -111,6 +111,9 @@ func (x *simSlot) Schedule(f *ledger.Fault) error {
 		return err
 	}
 	x.faults = append(x.faults, *f)
+	if actortest.OpensPorts(id) {
+		x.e.JoinIslands(f.At)
+	}
 	if x.e.Hosts(int32(d)) {
 		x.f.Relays[d].Disturb(f.At, id)
 		x.e.Wake(int32(d), f.At)
@@ -125,6 +128,9 @@ func (x *simSlot) Parts(clock.Time, clock.Time) ([]byte, error) {
 
 func (x *simSlot) observe(start clock.Time, n uint64) {
 	x.n, x.start, x.looked = n, start, false
+	if start < x.e.Now() {
+		x.m.w.violate("I8: %s meets at %v, but an event at %v is left", x.m.l.id, x.e.Now(), start)
+	}
 	x.m.w.logf("%s device %d window %d at %d", x.m.l.id, x.first, n, start)
 }
 
@@ -178,7 +184,7 @@ type simStep struct {
 	n   uint64
 }
 
-// simWindow holds the values that all executions of a window or round must
+// simWindow holds the values that all executions of a stretch must
 // agree on.
 type simWindow struct {
 	start, end clock.Time
@@ -209,8 +215,7 @@ func (x *simSlot) checkGrant(end clock.Time) {
 // executions.
 func (x *simSlot) checkWindow() {
 	w := x.m.w
-	_, wide := x.e.Merged()
-	end := x.start.Add(clock.Duration(wide) * x.f.Config.Window)
+	end := x.e.StretchEnd()
 	sum := uint64(0)
 	for i := range x.faults {
 		if f := &x.faults[i]; f.At < end {
@@ -223,6 +228,11 @@ func (x *simSlot) checkWindow() {
 	old, ok := w.windows[k]
 	if !ok {
 		w.windows[k] = now
+	}
+	for _, at := range w.idledAt[x.run] { // a replay is granted only the time that was used
+		if at > x.start {
+			old.end, now.end = min(old.end, at), min(now.end, at)
+		}
 	}
 	w.mu.Unlock()
 	switch {

@@ -27,6 +27,9 @@ func (w *simWorld) driveLiveRun(e *ledger.Entry, run *ledger.Run) {
 		return
 	}
 	w.checkIdle(*run)
+	w.mu.Lock()
+	w.idledAt[run.Spec.ID] = append(w.idledAt[run.Spec.ID], run.Grant)
+	w.mu.Unlock()
 	w.disruptions["idle"]++
 	if w.chance(0.4) {
 		send(ledger.Entry{Kind: ledger.KindScheduleCheckpoint, Name: "idle"})

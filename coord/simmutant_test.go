@@ -41,16 +41,17 @@ var simMutants = []simMutant{
 		{"slot/checkpoint.go", "r.gate.unscheduledFaults()", "nil"},
 	}},
 	{"a snapshot omits the merged summary", []simEdit{
-		{"slot/checkpoint.go", "h.summary, h.roundLength = e", "_, h.roundLength = e"},
+		{"slot/checkpoint.go", "summary: e.Merged()", "summary: actors.Summary{Reached: e.Now(), Windows: e.Windows()}"},
+		{"slot/checkpoint.go", "import (", `import ("github.com/rocemu/rocemu/actors"`},
 	}},
-	{"a snapshot omits the next round", []simEdit{
-		{"slot/checkpoint.go", "= e.Merged()", "= e.Merged(); h.roundLength = 1"},
+	{"a snapshot omits the island's exchanges", []simEdit{
+		{"slot/snapshot.go", "w.U64(h.exchanges.Island)", "w.U64(0)"},
 	}},
 	{"batches are released before the commit", []simEdit{
-		{"slot/checkpoint.go", "segment := 0", "segment := 0; r.carrier.Load().Committed(h.window)"},
+		{"slot/checkpoint.go", "segment := 0", "segment := 0; r.activeCarriers().releaseBatches(h.exchanges)"},
 	}},
 	{"batches are released past the checkpoint", []simEdit{
-		{"slot/checkpoint.go", "Committed(c.Window)", "Committed(c.Window + 8)"},
+		{"slot/carriers.go", "Committed(count - 1)", "Committed(count + 7)"},
 	}},
 	{"a superseded incarnation's snapshot counts", []simEdit{
 		{"ledger/checkpoint.go", "b.Incarnation != r.", "b.Incarnation > r."},
@@ -88,7 +89,7 @@ var simMutants = []simMutant{
 		{"slot/runner.go", "if r.gate.run.StopAt != end {", "if true {"},
 	}},
 	{"a fault in the window after a snapshot is lost", []simEdit{
-		{"slot/checkpoint.go", "e.Resume(h.now", "for g.faultsSeen < len(faults) && faults[g.faultsSeen].At < h.summary.Next.Add(500*clock.Nanosecond) { g.faultsSeen++ }; e.Resume(h.now"},
+		{"slot/checkpoint.go", "e.Resume(h.summary", "for g.faultsSeen < len(faults) && faults[g.faultsSeen].At < h.summary.Next.Add(500*clock.Nanosecond) { g.faultsSeen++ }; e.Resume(h.summary"},
 	}},
 	{"a snapshot includes the stop", []simEdit{
 		{"slot/snapshot.go", "&s.LastEvent,", "&s.LastEvent, &s.Stop,"},
@@ -130,6 +131,42 @@ var simMutants = []simMutant{
 	}},
 	{"an idle run gives back time that it has executed", []simEdit{
 		{"leader/grant.go", "At: f.Now,", "At: max(run.Target, f.Now/2),"},
+	}},
+	{"islands: a step is longer than the cut allows", []simEdit{
+		{"../actors/division.go", "min(island.Step, c.Latency)", "min(island.Step, c.Latency+200*clock.Nanosecond)"},
+	}},
+	{"islands: a slot without work runs past the end", []simEdit{
+		{"../actors/stretch.go", "if s.NextWork != clock.Never {", "if s.Next != clock.Never {"},
+	}},
+	{"islands: a slot without work does not catch up", []simEdit{
+		{"../actors/stretch.go", "start, end = e.merged.Next,", "start, end = e.merged.Reached,"},
+	}},
+	{"islands: a round outlasts the work of its slot", []simEdit{
+		{"../actors/round.go", " || e.isSlot()", ""},
+	}},
+	{"islands: a fault does not join them", []simEdit{
+		{"../actors/stretch.go", "min(e.Placement.JoinAt, t)", "clock.Never"},
+	}},
+	{"islands: a stretch runs over a fault", []simEdit{
+		{"slot/gate.go", "next = min(next, g.faults[0].At)", ""},
+	}},
+	{"islands: a restored slot forgets the fault in its window", []simEdit{
+		{"slot/gate.go", "g.admitted.lastFault >= now", "false"},
+	}},
+	{"islands: a stretch is shortened to fit the grant", []simEdit{
+		{"slot/gate.go", "max(g.nextCommand(e.Now()),", "max(min(g.run.Grant, g.nextCommand(e.Now())),"},
+	}},
+	{"islands: they do not meet for a snapshot", []simEdit{
+		{"ledger/checkpoint.go", "r.meetAt(res.At)", ""},
+	}},
+	{"islands: a batch depends on time that an idle run gives back", []simEdit{
+		{"../actors/stretch.go", "meetSlots(ctx, start.Add(step))", "meetSlots(ctx, end)"},
+	}},
+	{"islands: a replay forgets the last pace", []simEdit{
+		{"ledger/lockstep.go", "x.To = r.Grant", "x.To = x.From"},
+	}},
+	{"islands: batches are released by the wrong count", []simEdit{
+		{"slot/carriers.go", "{done.Meetings, done.Island}", "{done.Island, done.Meetings}"},
 	}},
 }
 

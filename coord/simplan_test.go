@@ -27,9 +27,10 @@ type simPlan struct {
 	disk     time.Duration // maximum duration of a blob operation
 	giveUp   time.Duration
 	retain   int
-	stride   int           // windows of a round, 0 = no rounds
-	patience time.Duration // time allowed after the last disruption
-	span     time.Duration // period of the first disruptions and commands
+	stride   int            // windows of a round, 0 = no rounds
+	stretch  clock.Duration // see actors.Division
+	patience time.Duration  // time allowed after the last disruption
+	span     time.Duration  // period of the first disruptions and commands
 	run      ledger.RunSpec
 	net      simNetwork
 }
@@ -38,7 +39,7 @@ func newSimWorld(seed uint64) *simWorld {
 	w := &simWorld{
 		seed: seed, rng: rand.New(rand.NewPCG(seed, 0x51)), t0: time.Now(), poked: make(chan struct{}, 1), disruptions: map[string]int{},
 		shared: map[string][]byte{}, windows: map[simStep]simWindow{}, batches: map[simBatch]uint64{},
-		states: map[simState]actors.Chain{}, executed: map[string]clock.Time{},
+		states: map[simState]actors.Chain{}, idledAt: map[string][]clock.Time{}, executed: map[string]clock.Time{},
 	}
 	w.client.cmds = map[string]*simCommand{}
 	w.log.truth, w.log.isolated = ledger.NewReplica(), map[*simProc]bool{}
@@ -64,15 +65,19 @@ func (w *simWorld) decide() {
 	r := w.rng
 	p := &w.plan
 	p.spec = actortest.Spec{Seed: w.seed, Relays: 6 + r.IntN(7), Cables: 3 + r.IntN(6), Burst: 3 + r.IntN(8)}
-	if r.IntN(3) == 0 { // bipartite, so that batch runs use rounds
+	if r.IntN(3) == 0 { // bipartite, so that slots use rounds
 		p.spec.Even, p.spec.Private, p.stride = true, p.spec.Relays/3, 4+r.IntN(13)
 	}
-	if p.live = clock.Mix(w.seed, 3, 6)%3 == 0; p.live {
-		p.stride = 0
+	p.live = clock.Mix(w.seed, 3, 6)%3 == 0
+	p.voters, p.agents = 1+2*r.IntN(2), 1+r.IntN(4)
+	p.stretch = clock.Duration(5+r.IntN(8<<r.IntN(7))) * actortest.Grid
+	if r.IntN(3) > 0 { // usually a POD per slot
+		p.agents = max(p.agents, 2+r.IntN(3))
+		p.spec.Relays, p.spec.Pods, p.spec.Islands = 4*p.agents, p.agents, 1+r.IntN(p.agents)
+		p.spec.Poll = clock.Duration(3+r.IntN(30)) * actortest.Grid
 	}
 	b, _ := json.Marshal(p.spec)
 	p.text, p.hash = string(b), blob.Sum(b)
-	p.voters, p.agents = 1+2*r.IntN(2), 1+r.IntN(4)
 	p.pure = p.agents > 1 && r.IntN(3) == 0
 	p.store = r.IntN(2) == 0
 	if r.IntN(3) == 0 {

@@ -216,6 +216,12 @@ func (w *simWorld) checkRun(r *ledger.Run) {
 	v := &w.saves
 	v.moves += r.Moves
 	w.checkCommands(r)
+	if r.Division.IsApartAt(0) {
+		w.disruptions["run in islands"]++
+	}
+	if r.Slots[0].Done.Exchanges.Island > 0 {
+		w.disruptions["run with steps in an island"]++
+	}
 	o, end := w.oracle(r), r.Slots[0].Done.At
 	if got, want := r.Digest(), o.Digest.String(); got != want || end != o.End {
 		w.violate("run %s ends at %v with digest %s, oracle at %v with %s", r.Spec.ID, end, got, o.End, want)
@@ -229,6 +235,8 @@ func (w *simWorld) checkRun(r *ledger.Run) {
 		w.log.truth.View(func(s *ledger.State) {
 			if x := s.FindSnapshot(name); x == nil || x.Run != r.Spec.ID || x.Checkpoint.Boundary != b {
 				w.violate("the snapshot %q at %v of run %s, which ended at %v, is lost: %v", name, b, r.Spec.ID, end, x)
+			} else if now := x.Checkpoint.Slots[0].Now; now >= b.Add(r.Window) {
+				w.violate("the snapshot %q at %v includes the time up to %v", name, b, now)
 			}
 		})
 	}

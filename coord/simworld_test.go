@@ -92,6 +92,7 @@ type simWorld struct {
 	states   map[simState]actors.Chain
 	// executed is the furthest time that any slot has executed, by run.
 	executed map[string]clock.Time
+	idledAt  map[string][]clock.Time // by run
 }
 
 // simTrace hashes all events in order and keeps the last lines for failure

@@ -16,7 +16,7 @@ const maxDeadlocks = 1000
 
 // Deadlocks detects the PFC deadlocks of a run from the wait states of its
 // switches, sampled at the times given by [DeadlockChecks]. In a cluster, the
-// states of all slots are merged by window first.
+// states of all slots are merged by time first.
 type Deadlocks struct {
 	plan     *plan.Plan
 	watch    *fabric.DeadlockDetector

@@ -176,6 +176,9 @@ func (f *Fabric) Schedule(ft *plan.Fault, index int32) error {
 			return err
 		}
 	}
+	if widensReach(f.Plan, ft) {
+		f.Engine.JoinIslands(ft.At)
+	}
 	last := int32(-1)
 	for _, p := range spec.Places {
 		d := p.Dev
@@ -205,20 +208,8 @@ func Batches(p *plan.Plan) *Sampler { return Every(16 * p.Settle) }
 // maxStride is the maximum virtual time between observer calls.
 const maxStride = 10 * clock.Millisecond
 
-// Stride returns the number of windows that a cluster runs per step. It is 1
-// for a fabric that fits the CPU caches.
+// Stride returns the maximum number of windows in a round.
 func Stride(p *plan.Plan) int {
-	if len(p.Devices) < hugeDevices {
-		return 1
-	}
-	return min(localStride(p), sharedStride)
-}
-
-// sharedStride bounds the delay before a process handles a query.
-const sharedStride = 16
-
-// localStride returns the number of windows that one process runs per step.
-func localStride(p *plan.Plan) int {
 	n := batchWindows
 	for n > 1 && clock.Duration(n)*p.Window > maxStride {
 		n /= 2 // the stride must divide clockEvery
@@ -274,7 +265,7 @@ func Run(ctx context.Context, pl *plan.Plan, o Options) (*result.Result, error) 
 	f.configureSkipping(&o)
 	f.Engine.Observe = budget.wrapObserver(f.newObserver(&o))
 	if o.Between == nil {
-		f.Engine.Stride = localStride(pl)
+		f.Engine.Stride = Stride(pl)
 	}
 	res, err := f.runWithStops(ctx, o.Stops)
 	if err != nil {

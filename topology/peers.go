@@ -28,7 +28,7 @@ func (r *resolver) resolvePeers() {
 				port.PeerCutThrough = s.CutThrough
 			}
 			r.checkPFCResponse(d, port)
-			latency := minLatency(port)
+			latency := port.MinLatency()
 			if latency < window {
 				window, shortest = latency, p.PortName(d.ID, port.Num)
 			}
@@ -75,11 +75,4 @@ func (r *resolver) checkPFCResponse(d *plan.Device, port *plan.Port) {
 		citedSetting{key: "pfc.response", text: port.Response.String(), node: response.node},
 		citedSetting{key: "latency", text: latency, node: settingNode(r.plan, d, "latency")})
 	r.appendFix(response.path + "=" + latency)
-}
-
-// minLatency returns the shortest time in which a port can affect its peer, with
-// a data frame or with a PFC frame, which acts on the peer's scheduler.
-// Serialisation time does not count, because a fault may raise the link rate.
-func minLatency(p *plan.Port) clock.Duration {
-	return p.Prop + min(p.EgressHalf+p.PeerIngressHalf, p.PeerResponse-p.PeerEgressHalf)
 }

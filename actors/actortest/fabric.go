@@ -17,6 +17,12 @@ type Spec struct {
 	Burst   int            // number of tokens that each relay creates
 	Latency clock.Duration // smallest cable latency; the default is 500 ns
 	Window  clock.Duration // the default is Latency
+	Poll    clock.Duration // interval of the periodic events that follow work; 0 for none
+
+	// Pods, if set, replaces the ring with a chain of that many rings of equal size.
+	// Long cables connect them. Islands - 1 of these are unused until a fault opens
+	// them; see [OpensPorts].
+	Pods, Islands int
 }
 
 // A Fabric is a set of relays and the engine configuration that connects them.
@@ -43,9 +49,13 @@ func New(s Spec) *Fabric {
 	for i := range f.Relays {
 		name := fmt.Sprintf("relay%d", i+1)
 		f.Config.Names[i] = name
-		r := &Relay{id: int32(i), seed: s.Seed, burst: s.Burst, chain: actors.NewChain(s.Seed, name)}
+		r := &Relay{id: int32(i), seed: s.Seed, burst: s.Burst, pollEvery: s.Poll, chain: actors.NewChain(s.Seed, name)}
 		r.setTimer(clock.Time(clock.Duration(clock.Mix(s.Seed, uint64(i), 1)%3)*Grid), clock.Mix(s.Seed, uint64(i), 2)|1)
 		f.Relays[i] = r
+	}
+	if s.Pods > 0 {
+		f.connectPods(s)
+		return f
 	}
 	ring := s.Relays - s.Private
 	for i := range ring {

@@ -68,7 +68,7 @@ func (o *oracle) lastWork() (t clock.Time) {
 	return t
 }
 
-// isIdle reports whether only faults and PFC frames are pending.
+// isIdle reports whether only faults, polls and PFC frames are pending.
 func (o *oracle) isIdle() bool {
 	for d, r := range o.fabric.Relays {
 		if r.NextOwn() != clock.Never {
@@ -122,7 +122,7 @@ func newOracle(f *Fabric) *oracle {
 func (o *oracle) nextEvent() (dev int, at clock.Time) {
 	at = clock.Never
 	for d, r := range o.fabric.Relays {
-		t := min(r.NextFault(), r.NextOwn())
+		t := min(r.NextFault(), r.NextOwn(), r.NextPoll())
 		for _, s := range o.in[d] {
 			if len(s.fifo) > 0 {
 				t = min(t, s.fifo[0].At)
@@ -139,7 +139,7 @@ func (o *oracle) nextEvent() (dev int, at clock.Time) {
 }
 
 // processInstant processes the events of relay d at time t: faults, then
-// arrivals, then timers.
+// arrivals, then timers, then a poll.
 func (o *oracle) processInstant(d int, t clock.Time) {
 	r := o.fabric.Relays[d]
 	emit := func(port int, f *wire.Frame, late bool) {
@@ -169,6 +169,9 @@ func (o *oracle) processInstant(d int, t clock.Time) {
 	}
 	for r.NextOwn() == t {
 		r.OnTimer(t, emit)
+	}
+	if r.NextPoll() == t {
+		r.OnPoll(t)
 	}
 }
 

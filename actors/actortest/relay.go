@@ -61,6 +61,9 @@ type Relay struct {
 	events        uint64
 	hops          uint64
 	burst         int // tokens still to be created
+	closedPorts   int // the last ports, which carry no tokens yet
+	pollEvery     clock.Duration
+	polls         int // since the last work
 
 	// Delay is the real time that each Advance sleeps, to slow a run down.
 	Delay time.Duration
@@ -70,6 +73,9 @@ type Relay struct {
 func (r *Relay) OnFault(t clock.Time) {
 	x := heap.Pop(&r.faults).(timer)
 	r.salt = clock.Mix(r.salt, x.id, uint64(t))
+	if OpensPorts(x.id) {
+		r.closedPorts = 0
+	}
 	r.countEvent(t, x.id, r.salt)
 }
 
@@ -127,12 +133,12 @@ func (r *Relay) setTimer(at clock.Time, id uint64) { heap.Push(&r.timers, timer{
 
 func (r *Relay) countEvent(t clock.Time, key, verdict uint64) {
 	r.chain.Mix(t, key, verdict)
-	r.lastWork = t
+	r.lastWork, r.polls = t, 0
 	r.events++
 }
 
 func (r *Relay) sendFrame(t clock.Time, f *wire.Frame, late bool, emit Emit) {
-	p := int(clock.Mix(f.A, r.salt, 3) % uint64(len(r.latency)))
+	p := int(clock.Mix(f.A, r.salt, 3) % uint64(r.openPorts()))
 	dep := max(t, r.freeAt[p])
 	if late {
 		f.At = t.Add(r.latency[p] + clock.Duration(f.A%3)*Grid)
@@ -185,6 +191,8 @@ func (r *Relay) Advance(end clock.Time, in *actors.Inbox, out *actors.Outbox, st
 		at := in.Next()
 		ft, ot := r.NextFault(), r.NextOwn()
 		switch {
+		case r.NextPoll() < min(end, at, ft, ot):
+			r.OnPoll(r.NextPoll())
 		case ft < end && ft <= at && ft <= ot:
 			r.OnFault(ft)
 		case at < end && at <= ot:
@@ -203,7 +211,7 @@ func (r *Relay) Advance(end clock.Time, in *actors.Inbox, out *actors.Outbox, st
 
 func (r *Relay) updateStatus(st *actors.Status) {
 	st.NextFault = r.NextFault()
-	st.Next = min(r.NextOwn(), st.NextFault)
+	st.Next = min(r.NextOwn(), st.NextFault, r.NextPoll())
 	st.NextWork = r.NextOwn()
 	st.LastWork, st.LastProgress = r.lastWork, r.lastWork
 	st.Outstanding, st.Events, st.Hops = r.outstanding, r.events, r.hops
@@ -225,6 +233,8 @@ func (r *Relay) Snapshot(w *snap.Writer) {
 	w.U64(r.events)
 	w.U64(r.hops)
 	w.I64(int64(r.burst))
+	w.I64(int64(r.closedPorts))
+	w.I64(int64(r.polls))
 	for _, t := range r.freeAt {
 		w.Time(t)
 	}
@@ -244,7 +254,7 @@ func (r *Relay) Restore(rd *snap.Reader) error {
 	r.salt, r.tokensHeld, r.tokensCreated = rd.U64(), rd.U64(), rd.U64()
 	r.chain = actors.Chain{Hi: rd.U64(), Lo: rd.U64()}
 	r.lastWork, r.outstanding, r.events, r.hops = rd.Time(), rd.I64(), rd.U64(), rd.U64()
-	r.burst = int(rd.I64())
+	r.burst, r.closedPorts, r.polls = int(rd.I64()), int(rd.I64()), int(rd.I64())
 	for i := range r.freeAt {
 		r.freeAt[i] = rd.Time()
 	}

@@ -59,9 +59,14 @@ func (c *Content) Encode(b []byte) []byte {
 func appendTime(b []byte, t clock.Time) []byte { return binary.AppendUvarint(b, uint64(t+1)&^(1<<63)) }
 
 func appendSummary(b []byte, s *actors.Summary) []byte {
-	for _, t := range []clock.Time{s.Next, s.NextWork, s.NextFault, s.LastWork, s.LastProgress, s.LastEvent, s.Stop} {
+	for _, t := range []clock.Time{s.Next, s.NextWork, s.NextFault, s.LastWork, s.LastProgress, s.LastEvent, s.Stop, s.Reached} {
 		b = appendTime(b, t)
 	}
+	var programs byte
+	if s.Programs {
+		programs = 1
+	}
+	b = append(binary.AppendUvarint(b, s.Windows), programs)
 	return binary.AppendVarint(b, s.Outstanding)
 }
 
@@ -76,9 +81,10 @@ type reader struct {
 func (r *reader) decodeBatch(b []byte) (*Content, error) {
 	d := decoder{rest: b, reader: r, spare: r.frames}
 	c := &Content{Now: d.readTime()}
-	for _, t := range []*clock.Time{&c.Summary.Next, &c.Summary.NextWork, &c.Summary.NextFault, &c.Summary.LastWork, &c.Summary.LastProgress, &c.Summary.LastEvent, &c.Summary.Stop} {
+	for _, t := range []*clock.Time{&c.Summary.Next, &c.Summary.NextWork, &c.Summary.NextFault, &c.Summary.LastWork, &c.Summary.LastProgress, &c.Summary.LastEvent, &c.Summary.Stop, &c.Summary.Reached} {
 		*t = d.readTime()
 	}
+	c.Summary.Windows, c.Summary.Programs = d.readUvarint(), d.readBounded("flag", 1) == 1
 	c.Summary.Outstanding = d.readVarint()
 	for range min(int(d.readByte()), maxProcs/64) {
 		c.Mask = append(c.Mask, d.readUvarint())

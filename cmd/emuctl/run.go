@@ -188,8 +188,12 @@ func (a *app) runOnLocalCluster(ctx context.Context, l *loadedFabric, f *runFlag
 	}
 	a.warnAboutSplits(outcome)
 	if cost := outcome.Cost; f.Processes != "" && !a.json {
-		fmt.Fprintf(a.err, "%d processes: %d windows, %.0f/s; compute %.2f s, waiting %.2f s, %.0f bytes per window, %d batches through memory, %d batches resent, %d moves\n",
-			outcome.Result.Engine.Processes, cost.Windows, cost.WindowsPerS, cost.ComputeS, cost.WaitS, cost.BytesPerWindow, cost.Shared, cost.Resent, cost.Moves)
+		islands := ""
+		if cost.Islands > 1 {
+			islands = fmt.Sprintf(" in %d islands", cost.Islands)
+		}
+		fmt.Fprintf(a.err, "%d processes%s: %d windows, %.0f/s, %d exchanges; compute %.2f s, waiting %.2f s, %.0f bytes per window, %d batches through memory, %d batches resent, %d moves\n",
+			outcome.Result.Engine.Processes, islands, cost.Windows, cost.WindowsPerS, cost.Exchanges, cost.ComputeS, cost.WaitS, cost.BytesPerWindow, cost.Shared, cost.Resent, cost.Moves)
 	}
 	if len(outcome.Plan.Faults) > len(l.plan.Faults) { // injected faults change the result's shape
 		l.expect, err = sim.Expectations(outcome.Plan)

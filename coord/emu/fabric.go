@@ -32,9 +32,15 @@ func (s *slotFabric) Close() error {
 
 func (s *slotFabric) Engine() *actors.Engine { return s.fabric.Engine }
 
-func (s *slotFabric) beforeWindow(start clock.Time, n uint64) {
-	s.recorder.writeDue(s.fabric, start, n)
+func (s *slotFabric) beforeStretch(start clock.Time, _ uint64) {
+	s.fabric.Engine.Cut = s.recorder.sampleIfDue(s.fabric, start)
+	s.recorder.writeDue(s.fabric, start)
+}
+
+func (s *slotFabric) beforeWindow(start clock.Time) (cut clock.Time) {
+	s.recorder.sightings.readTaps()
 	s.taps.publishFrames()
+	return s.recorder.writeDue(s.fabric, start)
 }
 
 // Schedule implements slot.Fabric.
@@ -71,7 +77,7 @@ func withFault(l []plan.Fault, i int, x *plan.Fault) []plan.Fault {
 func (s *slotFabric) Parts(end, at clock.Time) ([]byte, error) {
 	s.ended = true
 	s.disconnectPrograms()
-	s.recorder.writeFinal(s.fabric, end, at, s.fabric.Engine.Windows())
+	s.recorder.writeFinal(s.fabric, end, at)
 	return result.EncodeParts(s.fabric.Parts(at))
 }
 

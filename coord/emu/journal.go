@@ -18,7 +18,7 @@ import (
 
 // A journal holds everything that a slot reports while it runs: batches of
 // records, counter samples, the waits of switches and sightings of frames. An
-// entry written before window n has the number n+1. Windows are the same in all
+// entry that is due at time t has the number t+1. These times are the same in all
 // slots, so the entries with one number add up to what a single process would
 // report at that point; see [Merger].
 //

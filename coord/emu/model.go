@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/rocemu/rocemu/actors"
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/coord"
 	"github.com/rocemu/rocemu/coord/leader"
@@ -98,6 +99,7 @@ func (m *Model) Layout(s *ledger.RunSpec) (*leader.Layout, error) {
 		l.Names = append(l.Names, p.Devices[i].Name)
 	}
 	l.Groups = placementGroups(p)
+	l.Divide = func(owner []int32) actors.Division { return sim.Divide(p, owner, s.Batch) }
 	return l, nil
 }
 
@@ -251,13 +253,11 @@ func (m *Model) Build(s *ledger.RunSpec, hosted func(int32) bool, workers int) (
 	built()
 	x := &slotFabric{fabric: f, fileFaults: len(p.Faults), restoreGC: end}
 	x.recorder = newRecorder(&own, s.Series || p.Telem.Interval > 0)
-	if s.Batch && p.Run.Until != plan.UntilStopped { // a live run must be able to halt after any window
-		f.Engine.Stride = sim.Stride(&own)
-	}
+	f.Engine.Stride = sim.Stride(&own)
 	if w := split.New(p); w != nil && s.Splits {
 		x.recorder.sightings.taps = w.Tap(f)
 	}
-	f.Engine.Observe = x.beforeWindow
+	f.Engine.Observe, f.Engine.Collect = x.beforeStretch, x.beforeWindow
 	return x, x.listenForPrograms()
 }
 

@@ -42,33 +42,44 @@ func newRecorder(p *plan.Plan, series bool) recorder {
 	return r
 }
 
-// writeDue writes the entries that are due before a window, and makes the engine
-// end a window where the next ones are due.
-func (r *recorder) writeDue(f *sim.Fabric, start clock.Time, window uint64) {
-	r.complete = window + 1
-	r.sightings.readTaps()
+// advanceTo numbers the following entries for time t.
+func (r *recorder) advanceTo(t clock.Time) { r.complete = max(r.complete, uint64(t)+1) }
+
+// sampleIfDue writes the sample that is due before a stretch, and returns the time
+// of the next. That time depends on the activity of the whole fabric, so all slots
+// meet for a sample.
+func (r *recorder) sampleIfDue(f *sim.Fabric, start clock.Time) (next clock.Time) {
+	if r.sampleTimes == nil {
+		return clock.Never
+	}
+	if at, ok := r.sampleTimes.Due(start); ok {
+		r.writeDue(f, at)
+		r.writeSample(f, at)
+	}
+	return r.sampleTimes.Next()
+}
+
+// writeDue writes the waits and records that are due before a window, and returns
+// when the next ones are due. Only the slot's own events change them, so the slot
+// may skip the times in which it has none.
+func (r *recorder) writeDue(f *sim.Fabric, start clock.Time) (next clock.Time) {
 	if at, ok := r.waitTimes.Due(start); ok {
+		r.advanceTo(at)
 		r.writeWaits(f, at)
 	}
-	f.Engine.Cut = r.waitTimes.Next()
-	if r.sampleTimes != nil {
-		if at, ok := r.sampleTimes.Due(start); ok {
-			r.writeSample(f, at)
-		}
-		f.Engine.Cut = min(f.Engine.Cut, r.sampleTimes.Next())
-	}
-	if _, ok := r.batchTimes.Due(start); ok {
+	if at, ok := r.batchTimes.Due(start); ok {
+		r.advanceTo(at)
 		r.writeBatch(f)
 	}
-	f.Engine.Cut = min(f.Engine.Cut, r.batchTimes.Next())
+	r.advanceTo(start)
+	return min(r.waitTimes.Next(), r.batchTimes.Next())
 }
 
 // writeFinal completes the journal of a run that was executed up to end and
 // whose result describes time at.
-func (r *recorder) writeFinal(f *sim.Fabric, end, at clock.Time, window uint64) {
-	// A restored slot may already have written the entries of this window, so
-	// the final ones get a number of their own.
-	r.complete, r.journal.final = window+2, true
+func (r *recorder) writeFinal(f *sim.Fabric, end, at clock.Time) {
+	r.advanceTo(clock.Never) // a restored slot may already have written entries beyond end
+	r.journal.final = true
 	r.sightings.readTaps()
 	r.writeWaits(f, end)
 	if r.sampleTimes != nil && r.sampleTimes.Count > 0 {

@@ -20,6 +20,8 @@ import (
 // Cost summarises the overhead of distributing a run.
 type Cost struct {
 	Windows        uint64  `json:"windows"`
+	Islands        int     `json:"islands"`   // at the start of the run
+	Exchanges      uint64  `json:"exchanges"` // most that a slot took part in
 	WindowsPerS    float64 `json:"windows_per_s"`
 	ComputeS       float64 `json:"compute_s"` // longest time that a slot spent computing
 	WaitS          float64 `json:"wait_s"`    // shortest time that a slot spent waiting
@@ -146,12 +148,16 @@ func engineResult(run *ledger.Run) actors.Result {
 func sumCosts(run *ledger.Run) (result.Engine, Cost) {
 	e := result.Engine{Processes: len(run.Slots), Generations: 1 + run.Moves}
 	e.CPUS, e.PeakRSSBytes = sumUsage(run.Slots)
-	c := Cost{Moves: run.Moves}
+	c := Cost{Moves: run.Moves, Islands: 1}
+	if run.Division.IsApartAt(0) {
+		c.Islands = len(run.Division.Islands)
+	}
 	bytes := uint64(0)
 	for i := range run.Slots {
 		d := run.Slots[i].Done
 		wall, wait := float64(d.Cost.WallNS)/1e9, float64(d.Cost.WaitNS)/1e9
 		e.Windows, c.Windows = d.Windows, d.Windows
+		c.Exchanges = max(c.Exchanges, d.Exchanges.Meetings+d.Exchanges.Island)
 		e.WallS = max(e.WallS, wall)
 		e.Workers = max(e.Workers, d.Cost.Workers)
 		c.ComputeS = max(c.ComputeS, wall-wait)

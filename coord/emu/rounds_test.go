@@ -18,7 +18,7 @@ import (
 const wide = `schema: 1
 name: wide
 seed: 3
-topology: {spines: 4, leaves: 16, servers: 32}
+topology: {spines: 4, leaves: 16, servers: 32, links: {server: {length: 3m}, uplink: {length: 300m}}}
 workload:
   - {name: perm, pattern: permutation, shift: 33, verb: write, size: 60KB}
   - {name: hot, pattern: incast, to: rnic7, from: "rnic100..rnic130", verb: write, size: 40KB}
@@ -75,7 +75,7 @@ func TestRoundsAfterCrash(t *testing.T) {
 	c.must(m.Collect(run, c.fetch))
 	parts, err := emu.Parts(run, c.fetch)
 	c.must(err)
-	res, _, _, err := emu.ResultOf(p, run, m, parts)
+	res, _, cost, err := emu.ResultOf(p, run, m, parts)
 	c.must(err)
 	if res.Digest != one.Digest || res.Verdict != one.Verdict || res.VirtualNS != one.VirtualNS {
 		t.Errorf("%s at %v, digest %s; alone %s at %v, %s", res.Verdict, res.VirtualNS, res.Digest, one.Verdict, one.VirtualNS, one.Digest)
@@ -83,8 +83,8 @@ func TestRoundsAfterCrash(t *testing.T) {
 	if len(want) < 50 || !slices.Equal(got, want) {
 		t.Errorf("%d records, alone %d, or others", len(got), len(want))
 	}
-	if res.Engine.Windows == one.Engine.Windows {
-		t.Errorf("%d windows as alone: no rounds between processes", res.Engine.Windows)
+	if cost.Exchanges > one.Engine.Windows*2/3 {
+		t.Errorf("%d exchanges for %d windows: no rounds within steps", cost.Exchanges, one.Engine.Windows)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rocemu/rocemu/actors"
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/coord/ledger"
 )
@@ -22,6 +23,8 @@ type Layout struct {
 	Groups []Group  // racks and single switches, POD by POD, with neighbours adjacent
 	Window clock.Duration
 	End    clock.Time // run.until or run.limit; 0 if unknown
+	// Divide returns the islands and steps, given the slot of each device.
+	Divide func(owner []int32) actors.Division
 }
 
 // Group is a set of devices that are placed in the same slot unless pinned.
@@ -101,7 +104,7 @@ func (l *Leader) placeRun(run *ledger.Run) {
 	if err == nil {
 		l.commitEntry(&ledger.Entry{
 			Kind: ledger.KindPlace, Run: spec.ID, Owner: owner, Slots: slots,
-			Hash: p.layout.Hash, Window: p.layout.Window, End: p.layout.End,
+			Hash: p.layout.Hash, Window: p.layout.Window, End: p.layout.End, Division: p.layout.Divide(owner),
 		})
 	} else if time.Since(p.since) > placementTimeout {
 		l.commitEntry(&ledger.Entry{Kind: ledger.KindFail, Run: spec.ID, Why: err.Error()})

@@ -3,11 +3,12 @@ package ledger
 import (
 	"fmt"
 
+	"github.com/rocemu/rocemu/actors"
 	"github.com/rocemu/rocemu/clock"
 )
 
 // Checkpoint is a consistent cut of a run: a snapshot of every slot just before
-// Window, the first window that starts at or after Boundary.
+// Window, which begins the first stretch that starts at or after Boundary.
 type Checkpoint struct {
 	Seq      uint64         `json:"seq,omitempty"` // while pending, the entry that scheduled it
 	Boundary clock.Time     `json:"boundary"`
@@ -22,7 +23,9 @@ type SlotSnapshot struct {
 	Window      uint64 `json:"window"`
 	Sum         string `json:"sum"` // name of the blob
 	Size        int64  `json:"size"`
-	// Now is the end of the previous window, which may be later than the
+	// Exchanges counts the batches that the snapshot includes.
+	Exchanges actors.Exchanges `json:"exchanges"`
+	// Now is the end of the previous stretch, which may be later than the
 	// boundary.
 	Now clock.Time `json:"now,omitempty"`
 	// Journal lists the blobs of the slot's journal so far, oldest first.
@@ -61,6 +64,7 @@ func (s *State) scheduleCheckpoint(r *Run, e *Entry) Result {
 	}
 	if name != "" {
 		r.raiseTarget(res.At)
+		r.meetAt(res.At)
 	}
 	r.Pending = &Checkpoint{Seq: s.Seq, Boundary: res.At, Name: name}
 	return res

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/rocemu/rocemu/actors"
 	"github.com/rocemu/rocemu/clock"
 )
 
@@ -75,6 +76,8 @@ type Entry struct {
 	NoReplace   bool           `json:"new,omitempty"`  // schedule-checkpoint: refuse if Name exists
 	Done        *Done          `json:"done,omitempty"`
 	Why         string         `json:"why,omitempty"`
+
+	Division actors.Division `json:"division,omitzero"` // place: see Run
 }
 
 // RunSpec is a submitted run. It carries the text of the fabric files, from
@@ -137,17 +140,18 @@ type Slot struct {
 
 // Done is the final report of a slot.
 type Done struct {
-	End         int        `json:"end"` // actors.End
-	At          clock.Time `json:"at"`
-	LastWork    clock.Time `json:"last_work"`
-	Progress    clock.Time `json:"progress"`
-	NextWork    clock.Time `json:"next_work"`
-	Outstanding int64      `json:"outstanding"`
-	Windows     uint64     `json:"windows"`
-	Digest      [2]uint64  `json:"digest"`
-	Parts       string     `json:"parts"`             // blob with the devices' parts of the result
-	Journal     []string   `json:"journal,omitempty"` // blobs of the journal, oldest first
-	Cost        Cost       `json:"cost"`
+	End         int              `json:"end"` // actors.End
+	At          clock.Time       `json:"at"`
+	LastWork    clock.Time       `json:"last_work"`
+	Progress    clock.Time       `json:"progress"`
+	NextWork    clock.Time       `json:"next_work"`
+	Outstanding int64            `json:"outstanding"`
+	Windows     uint64           `json:"windows"`
+	Exchanges   actors.Exchanges `json:"exchanges"`
+	Digest      [2]uint64        `json:"digest"`
+	Parts       string           `json:"parts"`             // blob with the devices' parts of the result
+	Journal     []string         `json:"journal,omitempty"` // blobs of the journal, oldest first
+	Cost        Cost             `json:"cost"`
 }
 
 // Cost is the resource usage of a slot's last incarnation.

@@ -22,7 +22,7 @@ func (r *Run) placeSlots(e *Entry) Result {
 		}
 	}
 	r.Slots, r.Owner, r.Hash, r.Phase = append([]Slot(nil), e.Slots...), e.Owner, e.Hash, Running
-	r.Window, r.End = e.Window, e.End
+	r.Window, r.End, r.Division = e.Window, e.End, e.Division
 	for i := range r.Slots {
 		r.Slots[i].Incarnation, r.Slots[i].Done = 1, nil
 		r.Slots[i].Home = r.Slots[i].Owner

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/rocemu/rocemu/actors"
 	"github.com/rocemu/rocemu/clock"
 )
 
@@ -51,6 +52,8 @@ type Run struct {
 	Owner  []int32        `json:"owner,omitempty"`  // slot index by device
 	Slots  []Slot         `json:"slots,omitempty"`
 	Moves  int            `json:"moves"` // number of slot restarts
+	// Division holds the islands and step lengths that follow from Owner.
+	Division actors.Division `json:"division,omitzero"`
 
 	// Grant is the virtual time up to which slots may execute, and therefore the
 	// earliest time at which a new command can take effect.
@@ -60,6 +63,8 @@ type Run struct {
 	Wakes       []clock.Time `json:"wakes,omitempty"`
 	HasPrograms bool         `json:"has_programs,omitempty"`
 	Permits     []string     `json:"permits,omitempty"` // the latest ones; see PermitFor
+	// Lockstep lists the times of pauses, steps, paces, named snapshots and idling.
+	Lockstep []Lockstep `json:"lockstep,omitempty"`
 	// Target is the time that a live run must reach even if nothing is due,
 	// because of a step, a pace or a snapshot.
 	Target clock.Time `json:"target,omitempty"`
@@ -82,7 +87,7 @@ type Run struct {
 func (r *Run) Clone() *Run {
 	c := *r
 	c.Slots, c.Checkpoints = slices.Clone(r.Slots), slices.Clone(r.Checkpoints)
-	c.Faults, c.Wakes = slices.Clip(r.Faults), slices.Clip(r.Wakes)
+	c.Faults, c.Wakes, c.Lockstep = slices.Clip(r.Faults), slices.Clip(r.Wakes), slices.Clip(r.Lockstep)
 	if r.Pending != nil {
 		pending := *r.Pending
 		c.Pending = &pending
@@ -214,23 +219,22 @@ func (s *State) applyToRun(r *Run, e *Entry) Result {
 		return r.markIdle(e)
 	case KindFault:
 		return r.addFaults(e, s.Seq)
-	case KindPause:
-		r.Paused, r.StepTo = true, 0
-		return Result{At: r.Grant}
-	case KindResume:
-		r.Paused, r.StepTo = false, 0
+	case KindPause, KindResume:
+		r.Paused, r.StepTo = e.Kind == KindPause, 0
+		r.meetAt(r.Grant)
 		return Result{At: r.Grant}
 	case KindStep:
 		r.Paused = true
 		r.StepTo = max(r.Grant, r.StepTo).Add(clock.Duration(e.At))
 		r.raiseTarget(r.StepTo)
+		r.meetAt(r.Grant)
+		r.meetAt(r.StepTo)
 		return Result{At: r.StepTo}
 	case KindPace:
 		if e.Pace == nil || e.Pace.Num < 0 || e.Pace.Den <= 0 {
 			return refuse("the pace must be a non-negative number of virtual seconds per second")
 		}
-		r.Pace = *e.Pace
-		r.Idle = r.Idle && !r.Paced()
+		r.setPace(*e.Pace)
 		return Result{At: r.Grant}
 	case KindStop:
 		return r.scheduleStop(e)

@@ -77,6 +77,7 @@ func (r *Run) markIdle(e *Entry) Result {
 		return refuse("the run is not idle at %v", e.At)
 	}
 	r.Grant, r.Target, r.Idle = e.At, e.At, true
+	r.meetAt(e.At) // a replay of the last stretch must fit into the lower grant
 	if r.Pending != nil {
 		r.Pending.Boundary = min(r.Pending.Boundary, e.At)
 	}

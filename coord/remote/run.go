@@ -196,7 +196,7 @@ func (r *Run) readLogs(ctx context.Context, m *emu.Merger) error {
 		}
 		more = false
 		for i := range before {
-			more = more || before[i] < m.Cursor(i) && m.Cursor(i) < first[i].Window
+			more = more || before[i] < m.Cursor(i) && m.Cursor(i) < uint64(first[i].At)
 		}
 	}
 	return nil

@@ -45,10 +45,9 @@ func (r *Runner) checkpointIfDue(ctx context.Context, now clock.Time) {
 	began := time.Now()
 	e := r.fabric.Engine()
 	h := header{
-		key: r.snapshotKey(), window: e.Windows(), now: e.Now(), idle: r.gate.started,
+		key: r.snapshotKey(), summary: e.Merged(), exchanges: e.Exchanges(), idle: r.gate.started,
 		faultsSeen: r.gate.faultsSeen, unscheduled: r.gate.unscheduledFaults(),
 	}
-	h.summary, h.roundLength = e.Merged()
 	segment := 0
 	if rec, ok := r.fabric.(Recorder); ok {
 		segment, h.recorder = r.journal.addSegment(rec.TakeJournal()), rec.SnapshotRecorder()
@@ -95,7 +94,10 @@ func (r *Runner) pendingCheckpoint(seq uint64) *ledger.Checkpoint {
 func (r *Runner) storeSnapshot(ctx context.Context, s *unstoredSnapshot) (_ *ledger.SlotSnapshot, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	stored := &ledger.SlotSnapshot{Incarnation: r.Incarnation, Window: s.header.window, Now: s.header.now, Size: int64(len(s.data))}
+	stored := &ledger.SlotSnapshot{
+		Incarnation: r.Incarnation, Size: int64(len(s.data)),
+		Window: s.header.summary.Windows, Now: s.header.summary.Reached, Exchanges: s.header.exchanges,
+	}
 	if stored.Sum, err = blob.PutWithRetry(ctx, r.host.Blobs, s.data, storeTimeout); err != nil {
 		return nil, err
 	}
@@ -118,9 +120,7 @@ func (r *Runner) MarkBlobs(keep map[string]bool) {
 // ReleaseBatches drops the retained batches that no slot will replay now that c
 // is committed.
 func (r *Runner) ReleaseBatches(c *ledger.Checkpoint) {
-	if carrier := r.carrier.Load(); carrier != nil && c.Window > 0 {
-		carrier.Committed(c.Window)
-	}
+	r.activeCarriers().releaseBatches(c.Slots[r.Slot].Exchanges)
 }
 
 // namedSnapshotTimeout is long enough for a lost slot to be detected and
@@ -160,12 +160,11 @@ func (e *lostCheckpointError) Error() string {
 
 func (e *lostCheckpointError) Unwrap() error { return e.err }
 
-// restore loads the slot from the run's restart point, if there is one, and
-// returns the number of the first exchange.
-func (r *Runner) restore(ctx context.Context) (uint64, error) {
+// restore loads the slot from the run's restart point, if there is one.
+func (r *Runner) restore(ctx context.Context) error {
 	c := r.initial.RestartPoint()
 	if c == nil {
-		return 0, nil
+		return nil
 	}
 	stored := &c.Slots[r.Slot]
 	data, err := r.fetchSnapshot(ctx, stored.Sum)
@@ -173,11 +172,12 @@ func (r *Runner) restore(ctx context.Context) (uint64, error) {
 		err = r.applySnapshot(data)
 	}
 	if err != nil {
-		return 0, &lostCheckpointError{c.Boundary, err}
+		return &lostCheckpointError{c.Boundary, err}
 	}
 	r.journal.continueFrom(stored.Journal)
+	r.meter.firstWindow.Store(stored.Window)
 	r.meter.setPosition(Position{Now: stored.Now, Window: stored.Window})
-	return stored.Window + 1, nil
+	return nil
 }
 
 // fetchSnapshot reads a snapshot. A run can roll back from a missing checkpoint,
@@ -223,7 +223,7 @@ func (r *Runner) applySnapshot(data []byte) error {
 			if err := r.fabric.Schedule(&f); err != nil {
 				return err
 			}
-		} else if f.At >= h.now {
+		} else if f.At >= h.summary.Reached {
 			clears = append(clears, f)
 		}
 	}
@@ -231,7 +231,7 @@ func (r *Runner) applySnapshot(data []byte) error {
 	if err := decodeDevices(in, e); err != nil {
 		return err
 	}
-	e.Resume(h.now, h.window, h.summary, h.roundLength)
+	e.Resume(h.summary, h.exchanges)
 	for i := range clears {
 		if err := r.fabric.Schedule(&clears[i]); err != nil {
 			return err

@@ -16,7 +16,7 @@ var errFenced = errors.New("the slot has a newer owner")
 
 // gate implements [actors.Gate]. It holds the engine within the grant and
 // applies live faults and the stop. How long it blocks depends on wall time, but
-// the windows that it admits depend only on the ledger, so they are the same in
+// the stretches that it admits depend only on the ledger, so they are the same in
 // every slot and in every replay. Only the engine's goroutine uses it.
 type gate struct {
 	id      ID
@@ -32,15 +32,15 @@ type gate struct {
 	faultsSeen int            // number of entries of run.Faults read so far
 	stopped    bool           // the stop has been passed to the engine
 
-	// admitted includes the window that Await admitted last, and started only
-	// the windows that have begun. Snapshots store started, so that they agree
+	// admitted includes the stretch that Await admitted last, and started only
+	// the stretches that have begun. Snapshots store started, so that they agree
 	// whether they are taken while blocked or just after Await.
 	admitted, started idleBounds
 }
 
 // idleBounds is the history that determines when a live run goes idle.
 type idleBounds struct {
-	windowEnd clock.Time // latest end of a window
+	windowEnd clock.Time // latest end of the first window of a stretch
 	lastFault clock.Time // latest start or end of a fault
 }
 
@@ -52,12 +52,13 @@ type waitState struct {
 	faultsSeen int
 }
 
-// Await implements [actors.Gate] (rules W0 and W1).
-func (g *gate) Await(ctx context.Context, e *actors.Engine, start, end clock.Time) (clock.Time, error) {
+// Await implements [actors.Gate] (rules W0, W1 and S6).
+func (g *gate) Await(ctx context.Context, e *actors.Engine, start, limit clock.Time) (clock.Time, error) {
 	for ctx.Err() == nil {
 		if err := g.refreshRun(); err != nil {
 			return 0, err
 		}
+		end := min(limit, max(g.nextCommand(e.Now()), start.Add(g.run.Window)))
 		// Future commands take effect at or after the grant, so they cannot
 		// precede a fault or a stop within it.
 		grant, want := g.run.Grant, end
@@ -80,7 +81,7 @@ func (g *gate) Await(ctx context.Context, e *actors.Engine, start, end clock.Tim
 		if start >= idleAt {
 			want = min(want, idleAt)
 		} else if end <= grant {
-			return g.admitWindow(e, start, end)
+			return g.admitStretch(e, start, end)
 		}
 		g.awaitLedger(ctx, Position{Now: min(start, want, grant), Window: e.Windows()}, want)
 	}
@@ -105,21 +106,35 @@ func (g *gate) refreshRun() error {
 	return nil
 }
 
+// nextCommand returns the first time from now on at which a command takes effect,
+// or Never. A stretch ends there, or consists of the one window that contains it.
+func (g *gate) nextCommand(now clock.Time) clock.Time {
+	next := g.run.NextLockstep(now)
+	if len(g.faults) > 0 {
+		next = min(next, g.faults[0].At)
+	}
+	if g.admitted.lastFault >= now { // scheduled before a snapshot, but not yet executed
+		next = min(next, g.admitted.lastFault)
+	}
+	return next
+}
+
 // idleTime returns the time at which a live run waits for the next command, or
 // Never if it has a reason to continue.
 func (g *gate) idleTime(e *actors.Engine) clock.Time {
 	if len(g.faults) > 0 || g.run.StopAt != clock.Never || g.nextWake() != clock.Never {
 		return clock.Never
 	}
-	return max(e.IdleAt(g.admitted.lastFault), g.admitted.windowEnd, g.run.Target)
+	return max(e.IdleAt(g.admitted.lastFault), e.Now(), g.admitted.windowEnd, g.run.Target)
 }
 
 // nextWake returns the first wake that no window has covered, or Never.
 func (g *gate) nextWake() clock.Time { return g.run.NextWake(g.admitted.windowEnd) }
 
-// admitWindow schedules the faults that take effect before end, and returns the
+// admitStretch schedules the faults that take effect before end, and returns the
 // time of the next one.
-func (g *gate) admitWindow(e *actors.Engine, start, end clock.Time) (clock.Time, error) {
+func (g *gate) admitStretch(e *actors.Engine, start, end clock.Time) (clock.Time, error) {
+	e.ShortenStretch(end)
 	for len(g.faults) > 0 && g.faults[0].At < end {
 		if err := g.fabric.Schedule(&g.faults[0]); err != nil {
 			return 0, err
@@ -127,11 +142,12 @@ func (g *gate) admitWindow(e *actors.Engine, start, end clock.Time) (clock.Time,
 		g.admitted.lastFault = max(g.admitted.lastFault, g.faults[0].At)
 		g.faults = g.faults[1:]
 	}
+	firstEnd := min(end, start.Add(g.run.Window)) // the work may run out after that
 	if start < end {
-		g.admitted.windowEnd = max(g.admitted.windowEnd, end)
+		g.admitted.windowEnd = max(g.admitted.windowEnd, firstEnd)
 	}
-	if summary, _ := e.Merged(); summary.NextFault < end {
-		g.admitted.lastFault = max(g.admitted.lastFault, summary.NextFault)
+	if fault := e.Merged().NextFault; fault < firstEnd {
+		g.admitted.lastFault = max(g.admitted.lastFault, fault)
 	}
 	return g.nextFault(end), nil
 }

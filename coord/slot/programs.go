@@ -99,13 +99,26 @@ func (r *Runner) watchPrograms(ctx context.Context) <-chan struct{} {
 		return nil
 	}
 	if r.programs.NeedsWindow() {
-		entry := r.newEntry(ledger.KindWake)
-		entry.CommandID += fmt.Sprint("-", r.fabric.Engine().Windows())
-		if _, err := r.host.Propose(ctx, entry); err != nil {
-			r.log.Warn("cannot wake the run; retrying", "err", err)
-		}
+		r.proposeWake(ctx)
 	}
 	return r.programs.Ready()
+}
+
+// requestLockstep gets the first program of a busy run its window. Programs cannot
+// start in a longer stretch, such as the one that may begin at start.
+func (r *Runner) requestLockstep(ctx context.Context, start clock.Time) {
+	isLong := r.fabric.Engine().StretchEnd() > start.Add(r.initial.Window)
+	if isLong && r.programs != nil && r.gate.nextWake() == clock.Never && r.programs.InUse() {
+		r.proposeWake(ctx)
+	}
+}
+
+func (r *Runner) proposeWake(ctx context.Context) {
+	entry := r.newEntry(ledger.KindWake)
+	entry.CommandID += fmt.Sprint("-", r.fabric.Engine().Windows())
+	if _, err := r.host.Propose(ctx, entry); err != nil {
+		r.log.Warn("cannot wake the run; retrying", "err", err)
+	}
 }
 
 // extendWant requests more than the engine needs. The leader sizes grants for dense

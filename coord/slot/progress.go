@@ -59,13 +59,13 @@ type meter struct {
 	started  time.Time
 	startCPU int64
 
-	state    atomic.Value // string
-	window   atomic.Uint64
-	now      atomic.Int64
-	executed atomic.Uint64
-	waiting  atomic.Pointer[waitState] // nil unless blocked at the gate
-	work     atomic.Pointer[Work]
-	workRead atomic.Bool // a heartbeat has reported work since it was counted
+	state       atomic.Value // string
+	window      atomic.Uint64
+	now         atomic.Int64
+	firstWindow atomic.Uint64             // of this incarnation
+	waiting     atomic.Pointer[waitState] // nil unless blocked at the gate
+	work        atomic.Pointer[Work]
+	workRead    atomic.Bool // a heartbeat has reported work since it was counted
 }
 
 func (m *meter) setPosition(at Position) {
@@ -75,7 +75,6 @@ func (m *meter) setPosition(at Position) {
 
 func (m *meter) startWindow(at Position) {
 	m.setPosition(at)
-	m.executed.Add(1)
 	if m.waiting.Load() != nil {
 		m.waiting.Store(nil)
 	}
@@ -113,17 +112,24 @@ func (r *Runner) Progress() Progress {
 	m := &r.meter
 	p := Progress{
 		ID: r.ID, State: m.state.Load().(string), Window: m.window.Load(), Now: clock.Time(m.now.Load()),
-		Windows: m.executed.Load(), WallNS: int64(time.Since(m.started)),
+		WallNS: int64(time.Since(m.started)),
 	}
 	if w := m.waiting.Load(); w != nil {
 		p.Window, p.Now, p.Want, p.Idle, p.FaultsSeen = w.Window, w.Now, w.want, w.idle, w.faultsSeen
 	}
+	p.Windows = p.Window - min(p.Window, m.firstWindow.Load())
 	p.Work = m.work.Load()
 	m.workRead.Store(true)
-	if c := r.carrier.Load(); c != nil {
+	for _, c := range r.activeCarriers() {
 		s := c.Stats()
-		p.WaitNS, p.BytesOut, p.Pressure = int64(s.Wait), s.BytesOut, c.Pressure()
-		p.Shared, p.Naks, p.Resent, p.Repeated, p.Refused = s.Shared, s.Naks, s.Resent, s.Repeated, s.Refused
+		p.BytesOut += s.BytesOut
+		p.Shared += s.Shared
+		p.Naks += s.Naks
+		p.Resent += s.Resent
+		p.Repeated += s.Repeated
+		p.Refused += s.Refused
+		p.WaitNS += int64(s.Wait)
+		p.Pressure += c.Pressure()
 	}
 	return p
 }

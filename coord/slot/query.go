@@ -8,7 +8,7 @@ import (
 	"github.com/rocemu/rocemu/clock"
 )
 
-// Query is a request to every slot of a run. Slots respond between windows.
+// Query is a request to every slot of a run. Slots respond at meetings.
 type Query struct {
 	Run  string            `json:"run"`
 	Kind string            `json:"kind"` // QueryPosition, or a kind that the [Inspector] defines

@@ -103,8 +103,8 @@ type Runner struct {
 	queries  chan *pendingQuery
 	journal  journal
 	meter    meter
-	endpoint atomic.Pointer[[]byte] // see QueryEndpoint; nil until the slot runs
-	carrier  atomic.Pointer[natsbus.Carrier]
+	endpoint atomic.Pointer[[]byte]              // see QueryEndpoint; nil until the slot runs
+	carriers atomic.Value                        // see activeCarriers
 	stored   atomic.Pointer[ledger.SlotSnapshot] // the last snapshot stored, committed or not
 }
 
@@ -158,20 +158,16 @@ func (r *Runner) run(ctx context.Context) (err error) {
 		defer p.StartPublishing(r.publishWithRunID)()
 	}
 	r.gate = &gate{id: r.ID, replica: r.host.Replica, fabric: r.fabric, wait: r.waitAtGate}
-	firstExchange, err := r.restore(ctx)
+	e.Placement = actors.Placement{Division: r.initial.Division, Owner: r.initial.Owner, Slot: int32(r.Slot)}
+	if err := r.restore(ctx); err != nil {
+		return err
+	}
+	connected, err := r.connectEngine(e)
+	defer connected.close()
 	if err != nil {
 		return err
 	}
-	carrier, err := r.newCarrier(firstExchange)
-	if err != nil {
-		return err
-	}
-	defer carrier.Close()
-	r.carrier.Store(carrier)
-	if len(r.initial.Slots) > 1 {
-		e.Carrier = carrier
-		r.shareMemory(carrier)
-	}
+	r.carriers.Store(connected)
 	r.installHooks(ctx, e)
 	if err := r.startPrograms(ctx); err != nil {
 		return err
@@ -199,29 +195,7 @@ func (r *Runner) publishWithRunID(m Message) {
 	r.host.Publish(m)
 }
 
-// minSlotsForHub is the number of slots from which one of them merges the
-// summaries. That adds a hop but avoids a quadratic number of messages.
-const minSlotsForHub = 5
-
-func (r *Runner) newCarrier(firstExchange uint64) (*natsbus.Carrier, error) {
-	run, host := r.initial, r.host
-	return natsbus.New(host.Bus, natsbus.Config{
-		Run: r.Run, Key: Key(host.ModelVersion, run.Hash, r.Run),
-		Self: r.Slot, Owner: run.Owner, Procs: len(run.Slots), Hub: len(run.Slots) >= minSlotsForHub,
-		Resume: firstExchange, Restarted: r.Incarnation > 1 || run.RestartPoint() != nil,
-		GiveUp: host.GiveUp, Dir: host.Dir, Retain: host.Retain,
-	})
-}
-
-func (r *Runner) shareMemory(carrier *natsbus.Carrier) {
-	if dir := r.host.SharedMemory; dir != "" {
-		if err := carrier.ShareMemory(dir); err != nil {
-			r.log.Warn("cannot use --shared-memory; all batches go through NATS", "err", err)
-		}
-	}
-}
-
-// installHooks makes the engine call the runner between windows, after the
+// installHooks makes the engine call the runner at meetings, after the
 // fabric's own observer.
 func (r *Runner) installHooks(ctx context.Context, e *actors.Engine) {
 	observeFabric := e.Observe
@@ -236,6 +210,7 @@ func (r *Runner) installHooks(ctx context.Context, e *actors.Engine) {
 		r.serveQueries(at)
 		r.checkpointIfDue(ctx, start)
 		r.gate.started = r.gate.admitted
+		r.requestLockstep(ctx, start)
 	}
 	e.Ending = func(end clock.Time, _ uint64) {
 		// The run may have skipped over the boundary. A checkpoint exactly at
@@ -265,9 +240,7 @@ func (r *Runner) waitAtGate(ctx context.Context, w waitState, changed <-chan str
 	if r.meter.startWait(w) {
 		r.host.RequestHeartbeat()
 	}
-	// A snapshot includes the length of the next round, which is not final
-	// until the gate opens.
-	if w.Halted && e.Stride <= 1 {
+	if w.Halted {
 		r.checkpointIfDue(ctx, w.Now)
 	}
 	r.serveQueries(w.Position)
@@ -295,7 +268,7 @@ func (r *Runner) reportEnd(ctx context.Context, res actors.Result) error {
 	done := &ledger.Done{
 		End: int(res.End), At: res.At, LastWork: res.LastWork,
 		Progress: res.Summary.LastProgress, NextWork: res.Summary.NextWork, Outstanding: res.Summary.Outstanding,
-		Windows: e.Windows(), Digest: [2]uint64{digest.Hi, digest.Lo},
+		Windows: e.Windows(), Exchanges: e.Exchanges(), Digest: [2]uint64{digest.Hi, digest.Lo},
 	}
 	if done.Parts, err = blob.PutWithRetry(ctx, r.host.Blobs, parts, r.host.GiveUp); err != nil {
 		return fmt.Errorf("the result of slot %d cannot be stored: %w", r.Slot, err)

@@ -9,17 +9,12 @@ import (
 	"github.com/rocemu/rocemu/clock"
 )
 
-const (
-	// snapshotMagic starts a slot's snapshot. Its low byte is the format version.
-	snapshotMagic  = 0x434B5007
-	maxRoundLength = 1 << 16
-)
+// snapshotMagic starts a slot's snapshot. Its low byte is the format version.
+const snapshotMagic = 0x434B5008
 
 // header is the state of a slot apart from its devices.
 type header struct {
-	key    uint64     // see [Key]
-	window uint64     // number of the next window
-	now    clock.Time // end of the previous window
+	key uint64 // see [Key]
 
 	// The devices contain the first faultsSeen live faults, except for those
 	// whose ledger sequence number is in unscheduled.
@@ -27,9 +22,9 @@ type header struct {
 	unscheduled []uint64
 	idle        idleBounds
 
-	summary     actors.Summary // merged over all slots
-	roundLength int            // windows in the next step
-	recorder    []byte         // see [Recorder]
+	summary   actors.Summary // merged over all slots
+	exchanges actors.Exchanges
+	recorder  []byte // see [Recorder]
 }
 
 // timeFields lists the times in their encoded order. It omits summary.Stop: a
@@ -37,7 +32,7 @@ type header struct {
 func (h *header) timeFields() []*clock.Time {
 	s := &h.summary
 	return []*clock.Time{
-		&h.now, &h.idle.windowEnd, &h.idle.lastFault,
+		&s.Reached, &h.idle.windowEnd, &h.idle.lastFault,
 		&s.Next, &s.NextWork, &s.NextFault, &s.LastWork, &s.LastProgress, &s.LastEvent,
 	}
 }
@@ -47,7 +42,6 @@ func encodeSnapshot(e *actors.Engine, h *header) []byte {
 	var w snap.Writer
 	w.U32(snapshotMagic)
 	w.U64(h.key)
-	w.U64(h.window)
 	w.U32(uint32(h.faultsSeen))
 	w.Len(len(h.unscheduled))
 	for _, seq := range h.unscheduled {
@@ -57,7 +51,10 @@ func encodeSnapshot(e *actors.Engine, h *header) []byte {
 		w.Time(*t)
 	}
 	w.I64(h.summary.Outstanding)
-	w.U32(uint32(h.roundLength))
+	w.U64(h.summary.Windows)
+	w.Bool(h.summary.Programs)
+	w.U64(h.exchanges.Meetings)
+	w.U64(h.exchanges.Island)
 	w.Bytes(h.recorder)
 
 	w.Len(len(e.Local()))
@@ -79,7 +76,7 @@ func decodeHeader(r *snap.Reader, key uint64) (*header, error) {
 	if r.U64() != key && r.Err == nil {
 		return nil, errors.New("the snapshot belongs to another model version or fabric")
 	}
-	h := &header{key: key, window: r.U64(), faultsSeen: int(r.U32())}
+	h := &header{key: key, faultsSeen: int(r.U32())}
 	for n := r.Len(); n > 0 && r.Err == nil; n-- {
 		h.unscheduled = append(h.unscheduled, r.U64())
 	}
@@ -87,10 +84,8 @@ func decodeHeader(r *snap.Reader, key uint64) (*header, error) {
 	for _, t := range h.timeFields() {
 		*t = r.Time()
 	}
-	h.summary.Outstanding, h.roundLength, h.recorder = r.I64(), int(r.U32()), r.Bytes()
-	if r.Err == nil && (h.roundLength < 1 || h.roundLength > maxRoundLength) {
-		return nil, fmt.Errorf("the snapshot's next round has %d windows, want 1 to %d", h.roundLength, maxRoundLength)
-	}
+	h.summary.Outstanding, h.summary.Windows, h.summary.Programs = r.I64(), r.U64(), r.Bool()
+	h.exchanges.Meetings, h.exchanges.Island, h.recorder = r.U64(), r.U64(), r.Bytes()
 	return h, r.Err
 }
 

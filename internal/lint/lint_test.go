@@ -131,7 +131,7 @@ var importTable = []rule{
 	{"coord/raftnet", nil},
 	{"coord/ledger", []string{"actors", "clock", "topology/plan"}},
 	{"coord/slot", []string{"actors", "clock", "coord/blob", "coord/ledger"}},
-	{"coord/leader", []string{"clock", "coord/health", "coord/ledger", "coord/slot"}},
+	{"coord/leader", []string{"actors", "clock", "coord/health", "coord/ledger", "coord/slot"}},
 	{"coord", []string{"actors", "clock", "internal/atomicfile", "internal/userdir", "nodes", "topology", "report", "sim", "telemetry", "verbs"}},
 	{"cmd", []string{"*", "cmd"}},
 	{"test", []string{"*"}},
@@ -192,7 +192,7 @@ var model = []string{"clock", "nodes", "actors", "topology", "report"}
 // parsing). The NATS carrier does real I/O and is exempt from all of these rules.
 var exempt = map[string][]string{
 	"go":    {"actors/pool.go", "actors/engine.go"},
-	"sync":  {"actors/pool.go", "actors/engine.go", "topology"},
+	"sync":  {"actors/pool.go", "actors/engine.go", "actors/actortest/mesh.go", "topology"},
 	"float": {"clock/clock.go", "topology", "report"},
 	"clock": {"actors/actortest"}, // delays threads on purpose
 }

@@ -13,14 +13,15 @@ import (
 
 // gen draws one fabric file; equal seeds give equal text.
 type gen struct {
-	b     strings.Builder
-	seed  uint64
-	n     uint64
-	rnics int
-	gone  bool     // frames may be lost by design
-	cable []string // names of switch ends of cables
-	devs  []string // switches
-	hosts *gen     // draws the features of GPU servers; nil for a fabric without them
+	b      strings.Builder
+	seed   uint64
+	n      uint64
+	rnics  int
+	gone   bool     // frames may be lost by design
+	sparse bool     // only flows between two RNICs, so that islands are common
+	cable  []string // names of switch ends of cables
+	devs   []string // switches
+	hosts  *gen     // draws the features of GPU servers; nil for a fabric without them
 }
 
 // rnd draws 0..n-1.
@@ -36,8 +37,10 @@ func (g *gen) pick(of ...string) string { return of[g.rnd(len(of))] }
 func (g *gen) f(format string, a ...any) { fmt.Fprintf(&g.b, format, a...) }
 
 // fabric returns the fabric file and whether it may drop data frames.
-func fabric(seed uint64) (text string, lossy bool) {
-	g := &gen{seed: seed}
+func fabric(seed uint64) (text string, lossy bool) { return (&gen{seed: seed}).fabric() }
+
+func (g *gen) fabric() (text string, lossy bool) {
+	seed := g.seed
 	if seed%3 == 0 {
 		g.hosts = &gen{seed: ^seed}
 	}
@@ -230,6 +233,9 @@ func (g *gen) rnic() string { return fmt.Sprintf("rnic%d", 1+g.rnd(g.rnics)) }
 func (g *gen) two() (string, string) {
 	a := g.rnd(g.rnics)
 	b := (a + 1 + g.rnd(g.rnics-1)) % g.rnics
+	if g.sparse {
+		b = (a + 1) % g.rnics
+	}
 	return fmt.Sprintf("rnic%d", a+1), fmt.Sprintf("rnic%d", b+1)
 }
 
@@ -251,7 +257,11 @@ func (g *gen) workload() {
 func (g *gen) line(i int) {
 	a, b := g.two()
 	start := g.pick("0us", "0us", "0us", "3us", "20us", "100us")
-	switch g.rnd(12) {
+	kind := g.rnd(12)
+	if g.sparse && (kind < 6 || kind == 8) {
+		kind = 11
+	}
+	switch kind {
 	case 0, 1:
 		g.f("  - {name: w%d, pattern: permutation, shift: 1, verb: %s, size: %s, count: %d, start: %s}\n", i, g.verb(), g.size(), 1+g.rnd(3), start)
 	case 2, 3:

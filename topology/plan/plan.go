@@ -160,6 +160,13 @@ type Port struct {
 	RxHeadroom      int64    // bytes of an RNIC's receive buffer reserved for frames in flight after XOFF
 }
 
+// MinLatency returns the shortest time in which a port can affect its peer, with
+// a data frame or with a PFC frame, which acts on the peer's scheduler.
+// Serialisation time does not count, because a fault may raise the link rate.
+func (p *Port) MinLatency() clock.Duration {
+	return p.Prop + min(p.EgressHalf+p.PeerIngressHalf, p.PeerResponse-p.PeerEgressHalf)
+}
+
 // Cable joins two ports.
 type Cable struct {
 	A, B         int32 // device IDs

@@ -50,6 +50,7 @@ type Server struct {
 
 	admitFrom clock.Time // a restored slot repeats the windows before this time
 	atRest    bool       // the fabric was idle when the current window began
+	attached  bool       // a process has attached since the slot started
 	unsettled bool       // a process may be running
 	stopping  bool       // the run is about to end, so nothing may hold it
 	lastPoll  time.Time  // of the sockets
@@ -127,6 +128,7 @@ func (s *Server) Summarise(summary actors.Summary) actors.Summary {
 		}
 	}
 	summary.Next, summary.NextWork = min(summary.Next, work), min(summary.NextWork, work)
+	summary.Programs = summary.Programs || s.attached
 	return summary
 }
 
@@ -204,6 +206,7 @@ func (s *Server) servePrograms() (progress bool) {
 	}
 	for _, p := range s.arrivals {
 		s.adoptProcess(p)
+		s.attached = true
 	}
 	s.arrivals = nil
 	s.pacer.pace = 0
