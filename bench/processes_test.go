@@ -5,7 +5,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -66,5 +65,3 @@ func timeRuns(b *testing.B, emuctl, args string, copies int) (seconds float64, d
 	}
 	return time.Since(start).Seconds(), digest
 }
-
-func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
