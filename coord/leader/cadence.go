@@ -7,9 +7,9 @@ import (
 
 // The budget for the checkpoints of a live run.
 const (
-	checkpointTimeFactor = 10                   // interval per time that a checkpoint takes
-	intervalPerByte      = time.Microsecond     // 1 MB/s
-	intervalPerDevice    = 5 * time.Millisecond // until the first measurement
+	checkpointTimeFactor = 5                     // interval per time that a checkpoint takes, mostly in the background
+	intervalPerByte      = 500 * time.Nanosecond // 2 MB/s
+	intervalPerDevice    = 5 * time.Millisecond  // until the first measurement
 )
 
 // cadence times the checkpoints of a live run. After a crash, a command takes

@@ -15,8 +15,8 @@ func TestCadenceKeepsItsBudget(t *testing.T) {
 		"not measured yet": {nil, 0, 5000 * ms},
 		"cheap":            {[]time.Duration{ms}, 1000, liveHorizon},
 		"one slow write":   {[]time.Duration{ms, 900 * ms}, 1000, liveHorizon},
-		"slow":             {[]time.Duration{ms, 200 * ms, 300 * ms}, 1000, 2000 * ms},
-		"large":            {[]time.Duration{ms}, 3e6, 3000 * ms},
+		"slow":             {[]time.Duration{ms, 200 * ms, 300 * ms}, 1000, 1000 * ms},
+		"large":            {[]time.Duration{ms}, 6e6, 3000 * ms},
 	} {
 		c := cadence{scheduledAt: time.Now()}
 		for _, took := range test.took {

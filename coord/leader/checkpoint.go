@@ -78,7 +78,7 @@ func (l *Leader) checkpointDue(run *ledger.Run) bool {
 	if f.Pressure > highPressure {
 		interval = min(interval, urgentCheckpointInterval)
 	}
-	state, adaptive := l.stateOf(run), run.Spec.CheckpointMS == 0 && !run.Spec.Batch
+	state, adaptive := l.stateOf(run), run.Spec.AdaptsCheckpoints()
 	return time.Since(state.lastCheckpoint) > interval || adaptive && !f.Partial && state.cadence.isDue(time.Now(), len(run.Owner))
 }
 

@@ -41,6 +41,7 @@ func (l *Leader) grantTime(run *ledger.Run) {
 		*g = granter{} // the old speed says nothing about the next burst
 	case f.Idle && run.CanIdle(f.Now, len(run.Faults)):
 		l.commitEntry(&ledger.Entry{Kind: ledger.KindIdle, Run: run.Spec.ID, At: f.Now, FaultsSeen: len(run.Faults)})
+	case run.Paced() && !run.Paused && g.lag == 0 && time.Since(g.grantedAt) < minPacedInterval:
 	default:
 		if end := g.nextGrant(time.Now(), run, f); end > run.Grant {
 			l.commitEntry(&ledger.Entry{Kind: ledger.KindGrant, Run: run.Spec.ID, At: end, Lag: g.lag})
@@ -125,9 +126,14 @@ func (g *granter) measureSpeed(now time.Time, f Frontier, paused bool) {
 	g.measuredWindow, g.measuredNow, g.measuredAt = window, f.Now, now
 }
 
+// minPacedInterval limits the grants of a run that keeps its pace. Otherwise each
+// grant would cause a heartbeat, and each heartbeat another grant.
+const minPacedInterval = 45 * time.Millisecond
+
 // pacedGrant follows the pace as far as the slots can. Granting a slow fabric
 // all that is due would delay commands more the longer it runs.
 func (g *granter) pacedGrant(now time.Time, run *ledger.Run, f Frontier) clock.Time {
+	g.grantedAt = now
 	due := g.timeDue(now, run)
 	grant := due
 	// Half a horizon is added for the age of the last heartbeat.

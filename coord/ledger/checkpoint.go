@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/rocemu/rocemu/actors"
@@ -23,6 +24,8 @@ type SlotSnapshot struct {
 	Window      uint64 `json:"window"`
 	Sum         string `json:"sum"` // name of the blob
 	Size        int64  `json:"size"`
+	// Base, if set, is the blob of a full snapshot, and Sum holds a delta from it.
+	Base string `json:"base,omitempty"`
 	// Exchanges counts the batches that the snapshot includes.
 	Exchanges actors.Exchanges `json:"exchanges"`
 	// Now is the end of the previous stretch, which may be later than the
@@ -32,9 +35,12 @@ type SlotSnapshot struct {
 	Journal []string `json:"journal,omitempty"`
 }
 
+// FullSum returns the blob of the full snapshot that s is or builds on.
+func (s *SlotSnapshot) FullSum() string { return cmp.Or(s.Base, s.Sum) }
+
 // MarkBlobs adds the blobs of s to keep.
 func (s *SlotSnapshot) MarkBlobs(keep map[string]bool) {
-	keep[s.Sum] = true
+	keep[s.Sum], keep[s.FullSum()] = true, true
 	for _, sum := range s.Journal {
 		keep[sum] = true
 	}
@@ -110,16 +116,36 @@ func (s *State) commitCheckpoint(r *Run, e *Entry) Result {
 	}
 	x := *c
 	x.Name = r.Pending.Name
-	r.Checkpoints = append(r.Checkpoints, x)
-	if len(r.Checkpoints) > maxCheckpoints {
-		r.Checkpoints = r.Checkpoints[1:]
-	}
+	r.addCheckpoint(x)
 	r.Pending = nil
 	s.applyRequestedMoves(r)
 	if x.Name != "" {
 		s.saveSnapshot(r, x)
 	}
 	return Result{At: c.Boundary}
+}
+
+// addCheckpoint appends c and drops another checkpoint if there are too many. The
+// oldest one stays until the next one could replace it as a fallback for c.
+func (r *Run) addCheckpoint(c Checkpoint) {
+	switch {
+	case len(r.Checkpoints) < maxCheckpoints:
+	case c.dependsOn(&r.Checkpoints[1]):
+		r.Checkpoints = r.Checkpoints[:maxCheckpoints-1]
+	default:
+		r.Checkpoints = r.Checkpoints[1:]
+	}
+	r.Checkpoints = append(r.Checkpoints, c)
+}
+
+// dependsOn reports whether a delta in c has a base that earlier needs too.
+func (c *Checkpoint) dependsOn(earlier *Checkpoint) bool {
+	for i := range c.Slots {
+		if base := c.Slots[i].Base; base != "" && base == earlier.Slots[i].FullSum() {
+			return true
+		}
+	}
+	return false
 }
 
 // executedUntil returns the earliest time at which a command can affect a run

@@ -104,6 +104,9 @@ type RunSpec struct {
 	CheckpointMS int `json:"ckpt_ms,omitempty"`
 }
 
+// AdaptsCheckpoints reports whether the run takes checkpoints as often as their cost allows.
+func (s *RunSpec) AdaptsCheckpoints() bool { return s.CheckpointMS == 0 && !s.Batch }
+
 // File is a fabric file.
 type File struct {
 	Name string `json:"name"`

@@ -52,7 +52,9 @@ func (r *Runner) checkpointIfDue(ctx context.Context, now clock.Time) {
 	if rec, ok := r.fabric.(Recorder); ok {
 		segment, h.recorder = r.journal.addSegment(rec.TakeJournal()), rec.SnapshotRecorder()
 	}
-	go r.storeAndReport(ctx, &unstoredSnapshot{*pending, h, encodeSnapshot(e, &h), segment, began})
+	data := encodeSnapshot(e, &h, r.takenSize+r.takenSize/8)
+	r.takenSize = len(data)
+	go r.storeAndReport(ctx, &unstoredSnapshot{*pending, h, data, segment, began})
 }
 
 // snapshotKey omits the run ID, because another run may restore the snapshot.
@@ -95,10 +97,9 @@ func (r *Runner) storeSnapshot(ctx context.Context, s *unstoredSnapshot) (_ *led
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	stored := &ledger.SlotSnapshot{
-		Incarnation: r.Incarnation, Size: int64(len(s.data)),
-		Window: s.header.summary.Windows, Now: s.header.summary.Reached, Exchanges: s.header.exchanges,
+		Incarnation: r.Incarnation, Window: s.header.summary.Windows, Now: s.header.summary.Reached, Exchanges: s.header.exchanges,
 	}
-	if stored.Sum, err = blob.PutWithRetry(ctx, r.host.Blobs, s.data, storeTimeout); err != nil {
+	if err := r.storeState(ctx, s, stored); err != nil {
 		return nil, err
 	}
 	if stored.Journal, err = r.journal.storeThrough(ctx, r.host.Blobs, s.segment); err != nil {
@@ -167,7 +168,7 @@ func (r *Runner) restore(ctx context.Context) error {
 		return nil
 	}
 	stored := &c.Slots[r.Slot]
-	data, err := r.fetchSnapshot(ctx, stored.Sum)
+	data, err := r.fetchState(ctx, stored)
 	if err == nil {
 		err = r.applySnapshot(data)
 	}

@@ -94,11 +94,12 @@ type Runner struct {
 	cancel  context.CancelFunc
 
 	// Used only by the engine's goroutine.
-	fabric   Fabric
-	gate     *gate
-	programs *programLink    // nil if the slot accepts none
-	deferred []*pendingQuery // queries for a window that is still ahead
-	takenSeq uint64          // Seq of the last checkpoint taken
+	fabric    Fabric
+	gate      *gate
+	programs  *programLink    // nil if the slot accepts none
+	deferred  []*pendingQuery // queries for a window that is still ahead
+	takenSeq  uint64          // Seq of the last checkpoint taken
+	takenSize int             // of its snapshot, in bytes
 
 	queries  chan *pendingQuery
 	journal  journal
@@ -106,6 +107,7 @@ type Runner struct {
 	endpoint atomic.Pointer[[]byte]              // see QueryEndpoint; nil until the slot runs
 	carriers atomic.Value                        // see activeCarriers
 	stored   atomic.Pointer[ledger.SlotSnapshot] // the last snapshot stored, committed or not
+	base     atomic.Pointer[snapshotBase]
 }
 
 // Start runs a slot in a new goroutine until [Runner.Stop] is called. If the

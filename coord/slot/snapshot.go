@@ -1,6 +1,7 @@
 package slot
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -38,8 +39,8 @@ func (h *header) timeFields() []*clock.Time {
 }
 
 // encodeSnapshot returns h followed by the state of each device of e.
-func encodeSnapshot(e *actors.Engine, h *header) []byte {
-	var w snap.Writer
+func encodeSnapshot(e *actors.Engine, h *header, sizeHint int) []byte {
+	w := snap.Writer{B: make([]byte, 0, sizeHint)}
 	w.U32(snapshotMagic)
 	w.U64(h.key)
 	w.U32(uint32(h.faultsSeen))
@@ -58,12 +59,12 @@ func encodeSnapshot(e *actors.Engine, h *header) []byte {
 	w.Bytes(h.recorder)
 
 	w.Len(len(e.Local()))
-	var device snap.Writer
 	for _, d := range e.Local() {
-		device.B = device.B[:0]
-		e.SnapshotDevice(d, &device)
 		w.U32(uint32(d))
-		w.Bytes(device.B)
+		w.Len(0) // set below, which saves a copy of the device
+		start := len(w.B)
+		e.SnapshotDevice(d, &w)
+		binary.LittleEndian.PutUint32(w.B[start-4:], uint32(len(w.B)-start))
 	}
 	return w.B
 }
