@@ -2,6 +2,7 @@ package sim
 
 import (
 	"github.com/rocemu/rocemu/clock"
+	"github.com/rocemu/rocemu/nodes/rnic"
 	"github.com/rocemu/rocemu/nodes/wire"
 	"github.com/rocemu/rocemu/report/result"
 	"github.com/rocemu/rocemu/topology/plan"
@@ -11,14 +12,15 @@ import (
 // and the result. They were fitted to permutations, all-to-alls, rings and
 // training steps of 8 to 3,072 RNICs; bench/README.md has the comparison.
 const (
-	memBase    = 45_000_000
-	memRNIC    = 33_000 // per RNIC, with its traffic and counters
-	memPort    = 11_000 // per switch port
-	memQP      = 2_200
-	memFlow    = 500
-	memRequest = 110 // per request whose completion is kept individually
-	memTask    = 350
-	memTaskRun = 60 // per timed run of a task
+	memBase     = 45_000_000
+	memRNIC     = 33_000 // per RNIC, with its traffic and counters
+	memPort     = 11_000 // per switch port
+	memQP       = 2_200
+	memFlow     = 500
+	memRequest  = 110 // per request whose completion is kept individually
+	memTask     = 170
+	memTaskSpec = 180 // per task of a graph that differs from the previous RNIC's
+	memTaskRun  = 60  // per timed run of a task
 )
 
 // eventsPerHop is the mean number of engine events per link traversal: the
@@ -40,6 +42,9 @@ type Estimate struct {
 	Flows        int
 	QPs          int
 	Jobs         map[string]*result.Job // forecast of one step, by workload line
+	// Simulated is the range of Hops that remains if run.fast_forward replays calls.
+	// It is nil otherwise.
+	Simulated *[2]float64
 	// Truncated reports that the workload outlasts the run, so that the figures
 	// cover only Span.
 	Truncated bool
@@ -77,7 +82,11 @@ func Foresee(p *plan.Plan) Estimate {
 		}
 	}
 	// Demands are computed again rather than stored: there can be millions.
-	requests := make([]float64, len(p.RNICs))
+	requests, least, most := make([]float64, len(p.RNICs)), []float64(nil), []float64(nil)
+	if model := newReuseModel(p); model != nil {
+		e.Simulated = new([2]float64)
+		least, most = model.Forecast()
+	}
 	for i := range p.Flows {
 		f := &p.Flows[i]
 		d := demandOf(p, f, periods[i], horizon)
@@ -87,9 +96,14 @@ func Foresee(p *plan.Plan) Estimate {
 				done = min(done, d.requests*horizon/offered)
 			}
 		}
+		hops := done * float64(d.packets+d.acks) * float64(len(d.path))
+		e.Requests, e.Hops = e.Requests+done, e.Hops+hops
+		if s := e.Simulated; s != nil {
+			if s[0], s[1] = s[0]+least[i]*hops, s[1]+most[i]*hops; f.Waits != nil {
+				done = min(done, max(rnic.SupervisedSamples-requests[f.From-1], 0))
+			}
+		}
 		requests[f.From-1] += done
-		e.Requests += done
-		e.Hops += done * float64(d.packets+d.acks) * float64(len(d.path))
 	}
 	e.Truncated = span >= horizon
 	e.Span = clock.Duration(min(span, horizon, 1<<62))
@@ -187,7 +201,11 @@ func (e *Estimate) estimateMemory(p *plan.Plan, requests []float64) {
 		e.KeptRequests += min(n, limit)
 	}
 	e.Memory = memBase + runningBytes(p, nil) + int64(e.KeptRequests)*memRequest
+	var previous *plan.Task
 	for _, graph := range p.TaskGraphs {
+		if len(graph.Tasks) > 0 && &graph.Tasks[0] != previous {
+			e.Memory, previous = e.Memory+int64(len(graph.Tasks))*memTaskSpec, &graph.Tasks[0]
+		}
 		for _, task := range graph.Tasks {
 			e.Memory += memTask + int64(min(uint64(task.Runs), uint64(task.Timed)))*memTaskRun
 		}

@@ -141,6 +141,9 @@ func (w *forwarder) applyJump(jump *steady.Jump) result.Phase {
 	w.shiftClock(gap)
 	rnic.Omit(gap, w.survey.Transfers, jump.Omissions, first.bookmarks)
 	first.counters.Extrapolate(w.Plan, w.meters, float64(jump.Length)/float64(w.now.Sub(first.At)))
+	if w.reuse != nil {
+		w.reuse.NoteJump(jump.Length, jump.ErrorBound)
+	}
 	w.now, w.taken = gap.To, 0
 	phase := result.Phase{Kind: result.PhaseSteady, FromNS: result.NS(gap.From), ToNS: result.NS(gap.To), ErrorBound: jump.ErrorBound}
 	w.forwarded.Phases = append(w.forwarded.Phases, phase)

@@ -42,6 +42,9 @@ func (f *Fabric) newObserver(o *Options) func(clock.Time, uint64) {
 		cut := checks.Next()
 		if o.Sample != nil || f.history.keep { // keep the schedule current for a restored run
 			if t, ok := samples.Due(start); ok && o.Sample != nil {
+				if f.reuse != nil {
+					f.reuse.UpdateCounters(t)
+				}
 				o.Sample(t, f)
 			}
 			cut = min(cut, samples.Next())

@@ -29,9 +29,14 @@ func (w *forwarder) surveyFabric() steady.Obstacle {
 	}
 	nextFault, obstacle := w.surveyFaults()
 	losses := w.countLosses()
+	if w.reuse != nil {
+		w.survey.Milestones += w.reuse.CountCalls()
+	}
 	switch {
 	case w.survey.Unsupported != "":
 		obstacle = steady.Obstacle(w.survey.Unsupported + " cannot be skipped")
+	case w.reuse != nil && !w.reuse.IsIdle():
+		obstacle = steady.TooShort
 	case losses != w.phase.losses:
 		obstacle = "frames are dropped or retransmitted"
 	}

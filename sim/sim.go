@@ -19,6 +19,7 @@ import (
 	"github.com/rocemu/rocemu/nodes/record"
 	"github.com/rocemu/rocemu/nodes/roce"
 	"github.com/rocemu/rocemu/report/result"
+	"github.com/rocemu/rocemu/sim/reuse"
 	"github.com/rocemu/rocemu/sim/skip"
 	"github.com/rocemu/rocemu/topology"
 	"github.com/rocemu/rocemu/topology/plan"
@@ -114,6 +115,7 @@ type Fabric struct {
 	deadlocks     *Deadlocks
 	waits         *fabric.WaitTracker
 	history       history
+	reuse         *reuse.Supervisor   // nil unless calls may be replayed
 	forwarded     *result.FastForward // nil without run.fast_forward
 }
 
@@ -267,9 +269,13 @@ func Run(ctx context.Context, pl *plan.Plan, o Options) (*result.Result, error) 
 	if o.Between == nil {
 		f.Engine.Stride = Stride(pl)
 	}
+	f.startReuse()
 	res, err := f.runWithStops(ctx, o.Stops)
 	if err != nil {
 		return nil, err
+	}
+	if f.reuse != nil {
+		f.reuse.Finish(res.At, f.forwarded)
 	}
 	f.checkDeadlocks(res.At)
 	f.deliverRecords(&o)

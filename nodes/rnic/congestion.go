@@ -97,7 +97,11 @@ func (r *RNIC) usesDCQCN() bool { return r.nic.Congestion == "dcqcn" }
 // handleCEMark acts as the DCQCN notification point for a marked data packet.
 func (r *RNIC) handleCEMark(now clock.Time, q *queuePair) {
 	r.ecnMarked++
-	if r.usesDCQCN() && r.np.Mark(now, q.localQPN(), r.num, q.peer) {
+	notifies := r.usesDCQCN() && r.np.Mark(now, q.localQPN(), r.num, q.peer)
+	if r.supervisor != nil {
+		r.supervisor.ObserveMark(q.id, notifies)
+	}
+	if notifies {
 		r.queueCNP(now, q)
 		r.trySend(now)
 	}

@@ -42,8 +42,7 @@ func (r *RNIC) RequestTraffic(peer *RNIC, f *plan.Flow) (requests, responses res
 		fx    qp.Effects
 		frame wire.Frame
 	)
-	spec, wr := &r.plan.QPs[f.QP], (&flow{spec: f}).nextWorkRequest()
-	near, far := &r.qps[spec.AQPN-firstQPN], &peer.qps[spec.BQPN-firstQPN]
+	near, far, wr := r.qpOf(f), peer.qpOf(f), r.flowByID(f.ID).nextWorkRequest()
 	scratch := RNIC{num: peer.num, cold: &cold{plan: peer.plan, index: peer.index}}
 	scratch.registerMemory()
 	a.Init(qp.Params{Cfg: r.configOf(near)})

@@ -46,10 +46,11 @@ func (r *RNIC) runTasks(now clock.Time) {
 // mustWait reports whether the next request of fl depends on an event that has
 // not happened. In that case the task graph resumes the flow later.
 func (r *RNIC) mustWait(now clock.Time, fl *flow) bool {
+	held := r.supervisor != nil && r.isHeld(now, fl)
 	if fl.spec.Waits == nil {
 		return false
 	}
-	blocked := !fl.failed && !r.tasks.Allows(fl.index, fl.spec.Waits, fl.posted)
+	blocked := held || !fl.failed && !r.tasks.Allows(fl.index, fl.spec.Waits, fl.posted)
 	if blocked && !fl.blocked {
 		r.markProgress(now) // the preceding idle time was not a stall
 	} else if !blocked && fl.blocked && (fl.posted == 0 || fl.udp != nil) {

@@ -80,6 +80,10 @@ func (r *RNIC) handleFlowTimer(now clock.Time) {
 		r.handleCommandTimer(now)
 		return
 	}
+	if id == raiseTimer {
+		r.handleRaiseTimer(now)
+		return
+	}
 	if id <= firstTaskTimer {
 		r.handleTaskTimer(now, firstTaskTimer-id)
 		return
@@ -146,7 +150,11 @@ func (r *RNIC) addOutstanding(now clock.Time) {
 
 // endRequest accounts for the completion of the oldest request of fl.
 func (r *RNIC) endRequest(now clock.Time, fl *flow, status roce.Status) {
-	r.addSample(fl.spec.ID, fl.starts[0], now, status)
+	if r.supervisor != nil && status == roce.Success {
+		r.addSupervisedSample(fl, fl.starts[0], now)
+	} else {
+		r.addSample(fl.spec.ID, fl.starts[0], now, status)
+	}
 	r.outstanding--
 	fl.completed++
 	fl.starts = slices.Delete(fl.starts, 0, 1)

@@ -95,6 +95,9 @@ type cold struct {
 	reportEvent  func(hostif.Event) // see Attach
 	faultFrame   wire.Frame         // see transmitFrame
 
+	supervisor Supervisor // nil unless calls may be replayed
+	raises     []delayedRaise
+
 	stats       stats
 	counters    qp.Counters
 	datagrams   datagram.Account

@@ -90,6 +90,9 @@ func (r *RNIC) handleDatagram(now clock.Time, p *nicPort, f *wire.Frame) {
 		return
 	}
 	r.addSample(h.Flow, h.Started, now, roce.Success)
+	if r.supervisor != nil {
+		r.supervisor.ObserveCompletion(h.Flow, r.udpReceivers[i].Bytes/max(r.plan.Flows[h.Flow].Size, 1), h.Started, now)
+	}
 	r.raiseCounter(r.plan.Flows[h.Flow].Arrived)
 	if layout.PerRequest() == 1 {
 		r.stats.addLatency(h.Flow, f.At.Sub(h.Sent)-r.dev.Ports[p.index].IngressHalf)

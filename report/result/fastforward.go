@@ -12,7 +12,7 @@ import (
 // them. Errors are fractions: 0.01 is 1 %.
 type FastForward struct {
 	Tolerance    float64 `json:"tolerance"`              // The value of run.fast_forward; 0.01 is 1 %.
-	SkippedNS    NS      `json:"skipped_ns"`             // Virtual time that was not simulated. If it is 0, the result is exact.
+	SkippedNS    NS      `json:"skipped_ns"`             // Virtual time that was not simulated. The result is exact if it is 0 and no call was replayed.
 	ErrorBound   float64 `json:"error_bound"`            // Relative error to expect at most. It rests on measurements and is not a proof.
 	Covers       string  `json:"covers,omitempty"`       // The figures to which the bound applies.
 	Scatters     bool    `json:"scatters,omitempty"`     // The run had congestion or loss, which amplify any small change. That scatter adds to the bound.
@@ -22,6 +22,22 @@ type FastForward struct {
 	AuditsFailed int     `json:"audits_failed"`          // Audits that found an error above the tolerance.
 	Note         string  `json:"note,omitempty"`         // Why nothing was skipped.
 	Phases       []Phase `json:"phases"`                 // The skipped phases, in time order.
+
+	Calls []ReusedCalls `json:"calls,omitempty"` // The calls of each kind of collective, if a job repeats them.
+}
+
+// ReusedCalls accounts for the calls of collectives with the same job, role and size.
+type ReusedCalls struct {
+	Job        string  `json:"job"`         // Name of the workload line.
+	Op         string  `json:"op"`          // The collective, such as all-reduce.
+	Group      string  `json:"group"`       // Role of the groups that call it.
+	Bytes      int64   `json:"bytes"`       // Size of the collective.
+	Calls      int64   `json:"calls"`       // Calls that ended.
+	Replayed   int64   `json:"replayed"`    // Calls that repeated the outcome of a simulated one. Parts of calls are added up.
+	Disturbed  int64   `json:"disturbed"`   // Calls that were simulated because of a fault or a line that is not a job.
+	Audits     int     `json:"audits"`      // Simulated calls that were compared with the outcome in use.
+	AuditError float64 `json:"audit_error"` // Relative difference of their mean time, beyond the scatter of single calls.
+	ErrorBound float64 `json:"error_bound"` // Relative error that replaying may have added to the mean time of a call.
 }
 
 // The kinds of [Phase].
@@ -55,17 +71,20 @@ func (r *Result) SetFastForward(f *FastForward) {
 		return
 	}
 	r.FastForward = f
-	if len(f.Phases) == 0 {
+	if _, replayed := f.countCalls(); len(f.Phases) == 0 && replayed == 0 {
 		f.Note = cmp.Or(f.Note, "no phase was steady or repeated for long enough")
 		return
 	}
 	f.Note = ""
 	f.Covers = "end time of each workload line (throughput if it is endless), and mean step times"
-	f.Scatters = r.Totals.CNPs+r.Totals.PauseFrames+r.Totals.DroppedFrames > 0
+	f.Scatters = f.Scatters || r.Totals.CNPs+r.Totals.PauseFrames+r.Totals.DroppedFrames > 0
 	f.Extrapolated = "single flows, FCT distributions, and counters of frames, marks and pauses"
 	f.Omitted = "events, traces, watermarks and hops"
 	for i := range f.Phases {
 		f.addPhase(&f.Phases[i])
+	}
+	for i := range f.Calls {
+		f.addCalls(&f.Calls[i])
 	}
 	if f.AuditsFailed > 0 {
 		r.Findings = append(r.Findings, Finding{
@@ -79,7 +98,6 @@ func (r *Result) SetFastForward(f *FastForward) {
 
 // addPhase rounds the errors of p and adds it to the totals.
 func (f *FastForward) addPhase(p *Phase) {
-	roundUp := func(x float64) float64 { return math.Ceil(math.Round(x*1e8)/1e4) / 1e4 }
 	p.ErrorBound = roundUp(p.ErrorBound)
 	f.SkippedNS += p.ToNS - p.FromNS
 	f.ErrorBound = max(f.ErrorBound, p.ErrorBound)
@@ -92,8 +110,32 @@ func (f *FastForward) addPhase(p *Phase) {
 	}
 }
 
+// addCalls is like addPhase. The audits of a kind of call pass or fail together.
+func (f *FastForward) addCalls(c *ReusedCalls) {
+	f.ErrorBound, c.ErrorBound, c.AuditError = roundUp(f.ErrorBound), roundUp(c.ErrorBound), roundUp(c.AuditError)
+	if f.Audits += c.Audits; c.AuditError > f.Tolerance {
+		f.AuditsFailed += c.Audits
+		f.ErrorBound = max(f.ErrorBound, c.AuditError)
+	}
+}
+
+func roundUp(x float64) float64 { return math.Ceil(math.Round(x*1e8)/1e4) / 1e4 }
+
+func (f *FastForward) countCalls() (calls, replayed int64) {
+	for _, c := range f.Calls {
+		calls, replayed = calls+c.Calls, replayed+c.Replayed
+	}
+	return calls, replayed
+}
+
 // HasSkipped reports whether the result holds estimates. f may be nil.
-func (f *FastForward) HasSkipped() bool { return f != nil && f.SkippedNS > 0 }
+func (f *FastForward) HasSkipped() bool {
+	if f == nil {
+		return false
+	}
+	_, replayed := f.countCalls()
+	return f.SkippedNS > 0 || replayed > 0
+}
 
 // Describe returns lines of text that say what was skipped and what follows from it.
 // It returns nil if f is nil.
@@ -113,8 +155,15 @@ func (f *FastForward) Describe() []string {
 	} else if f.Audits == 0 {
 		audits = "not audited"
 	}
+	var skipped string
+	if f.SkippedNS > 0 {
+		skipped = fmt.Sprintf("%s skipped in %s; ", Span(f.SkippedNS), phases)
+	}
+	if calls, replayed := f.countCalls(); replayed > 0 {
+		skipped += fmt.Sprintf("%d of %d calls replayed; ", replayed, calls)
+	}
 	lines := []string{
-		fmt.Sprintf("%s skipped in %s; %s", Span(f.SkippedNS), phases, audits),
+		skipped + audits,
 		fmt.Sprintf("expected within %s: %s", formatPercent(f.ErrorBound), f.Covers),
 		"without a bound: " + f.Extrapolated,
 		"simulated time only: " + f.Omitted,

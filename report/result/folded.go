@@ -24,6 +24,8 @@ type Folded struct {
 	ErrStatus roce.Status // the status of that request
 	Statuses  [roce.NumStatuses]int64
 	Spans     Spans // completion times of successful requests that started after the warm-up
+
+	busy clock.Duration // see FoldBusy
 }
 
 // FoldedLatencies summarises the latencies of one flow beyond [KeptSamples].
@@ -57,6 +59,17 @@ func (s *Samples) Fold(flow int32, start, end clock.Time, st roce.Status, timed 
 	if timed {
 		f.Spans.Add(end.Sub(start))
 	}
+}
+
+// FoldBusy counts n successful requests that kept a flow busy from start to end, and
+// returns the summary for their durations. Unlike Fold, it may alternate with Add. The
+// busy time is not serialised.
+func (s *Samples) FoldBusy(flow int32, start, end clock.Time, n int64) *Folded {
+	f := s.Extend(flow, start, start)
+	f.busy += max(end.Sub(f.Last), 0)
+	f.Last = max(f.Last, end)
+	f.Statuses[roce.Success] += n
+	return f
 }
 
 // Fold adds a latency to its flow's histogram.

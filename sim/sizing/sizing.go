@@ -68,6 +68,9 @@ type Report struct {
 	Processes   int       `json:"processes"`
 	Advice      string    `json:"advice"`
 
+	// FastForward is nil unless the file sets run.fast_forward.
+	FastForward *FastForward `json:"fast_forward,omitempty"`
+
 	// Jobs holds the forecast for each job on an otherwise idle fabric, by name.
 	Jobs map[string]*result.Job `json:"jobs,omitempty"`
 }
@@ -108,6 +111,7 @@ func Advise(ctx context.Context, p *plan.Plan, budget int64, probe time.Duration
 	r.SetupS += loading
 	r.CPUS = r.SetupS + r.Events/r.Rate
 	r.chooseParallelism(p)
+	r.forecastFastForward(p, &e)
 	return r, nil
 }
 
@@ -187,7 +191,7 @@ rate        %.3g events per CPU second (%s)
 workers     %d of %d cores are useful in one process
 processes   %s
 `, r.Name, r.Devices, r.RNICs, r.QPs, r.Flows, result.Bytes(r.MemoryBytes), result.Bytes(r.BudgetBytes), r.CPUS, r.Hops, r.Events, r.SpanNS, bottleneck,
-		r.Windows, r.WindowNS, r.PerWindow, r.Rate, how, t.Render(), r.Workers, r.Cores, r.Advice) + r.formatJobs()
+		r.Windows, r.WindowNS, r.PerWindow, r.Rate, how, t.Render(), r.Workers, r.Cores, r.Advice) + r.FastForward.formatText() + r.formatJobs()
 }
 
 func (r *Report) formatJobs() string {

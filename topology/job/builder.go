@@ -23,7 +23,7 @@ const MaxFlows = 1 << 24
 
 // Limits on the size of a job.
 const (
-	maxOps        = 1 << 23 // per step and over all ranks, at about 400 bytes each
+	maxOps        = 1 << 24 // per step and over all ranks, at about 300 bytes each
 	maxRequests   = 1 << 40 // per flow
 	maxSize       = 1 << 40 // bytes per collective
 	maxTimedSteps = 1000
@@ -85,6 +85,9 @@ func (b *Builder) addOp(op plan.Op) OpID {
 	}
 	slices.Sort(op.After)
 	op.After = slices.Compact(op.After)
+	if n := len(b.job.Ops); n == cap(b.job.Ops) {
+		b.job.Ops = slices.Grow(b.job.Ops, n) // append would copy a large slice four times as often
+	}
 	b.job.Ops = append(b.job.Ops, op)
 	return OpID(len(b.job.Ops) - 1)
 }
@@ -178,33 +181,57 @@ func (b *Builder) closeStep() {
 	}
 }
 
-// addTasks compiles the operations to tasks that run once per step.
+// addTasks compiles the operations to tasks that run once per step. Consecutive ranks
+// usually get equal tasks, which they then share.
 func (b *Builder) addTasks(members [][]member) {
 	j := &b.job
-	ended := make([]plan.Counter, len(j.Ops))
+	c := taskCompiler{job: j, members: members, ended: make([]plan.Counter, len(j.Ops))}
+	opsByRank := make([][]OpID, len(j.Ranks))
 	for id, op := range j.Ops {
-		ended[id] = b.graphOf(op.Rank).NewCounter()
+		c.ended[id], opsByRank[op.Rank] = b.graphOf(op.Rank).NewCounter(), append(opsByRank[op.Rank], OpID(id))
 	}
-	closed, timed := ended[len(j.Ops)-len(j.Ranks):], int32(min(maxOps/len(j.Ops), maxTimedSteps))
-	for id := range j.Ops {
-		op := &j.Ops[id]
-		graph, waits := b.graphOf(op.Rank), make([]plan.Wait, 0, len(op.After)+1)
-		for _, earlier := range op.After {
-			waits = append(waits, ended[earlier].Trails(0))
+	var previous, scratch []plan.Task
+	for rank, ops := range opsByRank {
+		graph := b.graphOf(int32(rank))
+		graph.Tasks = append(scratch, graph.Tasks...)
+		for _, id := range ops {
+			c.compileOp(graph, id)
 		}
-		if id < len(j.Ranks) {
-			started := graph.AddTask(plan.Task{Runs: 1, Delay: clock.Duration(j.Start)})
-			waits = append(waits, started.Reaches(1), closed[op.Rank].Trails(1))
+		if slices.EqualFunc(graph.Tasks, previous, plan.Task.Equal) {
+			scratch, c.waits = graph.Tasks[:0], c.waits[:0]
+		} else {
+			previous, scratch, c.waits = slices.Clip(graph.Tasks), nil, nil
 		}
-		if op.Collective >= 0 {
-			m := &members[op.Collective][op.Member]
-			graph.AddTask(plan.Task{Waits: waits, Runs: j.Steps, Raises: m.entered})
-			m.calls++
-			waits = append(waits, plan.Wait{Counter: m.left, First: m.calls, Every: 1, Step: j.Collectives[op.Collective].Calls})
-		}
-		op.Task = int32(len(graph.Tasks))
-		graph.AddTask(plan.Task{Waits: waits, Runs: j.Steps, Delay: op.Time, Raises: ended[id], Timed: timed})
+		graph.Tasks = previous
 	}
+}
+
+// A taskCompiler turns operations into tasks.
+type taskCompiler struct {
+	job     *plan.Job
+	members [][]member     // by collective
+	ended   []plan.Counter // by operation
+	waits   []plan.Wait    // storage for the tasks of the current rank
+}
+
+func (c *taskCompiler) compileOp(graph *plan.TaskGraph, id OpID) {
+	j, op, first := c.job, &c.job.Ops[id], len(c.waits)
+	for _, earlier := range op.After {
+		c.waits = append(c.waits, c.ended[earlier].Trails(0))
+	}
+	if int(id) < len(j.Ranks) {
+		started, closed := graph.AddTask(plan.Task{Runs: 1, Delay: clock.Duration(j.Start)}), c.ended[len(j.Ops)-len(j.Ranks):]
+		c.waits = append(c.waits, started.Reaches(1), closed[op.Rank].Trails(1))
+	}
+	if op.Collective >= 0 {
+		m := &c.members[op.Collective][op.Member]
+		graph.AddTask(plan.Task{Waits: slices.Clip(c.waits[first:]), Runs: j.Steps, Raises: m.entered})
+		m.calls++
+		c.waits = append(c.waits, plan.Wait{Counter: m.left, First: m.calls, Every: 1, Step: j.Collectives[op.Collective].Calls})
+	}
+	op.Task = int32(len(graph.Tasks))
+	timed := int32(min(maxOps/len(j.Ops), maxTimedSteps))
+	graph.AddTask(plan.Task{Waits: slices.Clip(c.waits[first:]), Runs: j.Steps, Delay: op.Time, Raises: c.ended[id], Timed: timed})
 }
 
 func (b *Builder) graphOf(rank int32) *plan.TaskGraph { return b.plan.EditTaskGraph(b.job.Ranks[rank]) }

@@ -128,7 +128,9 @@ func (l *Linker) Link(a Activity, d Dependency) error {
 		}
 		waits := &l.plan.Flows[s.flow].Waits
 		if s.closing > 0 {
-			waits = &l.plan.EditTaskGraph(s.sender).Tasks[s.opening].Waits
+			graph := l.plan.EditTaskGraph(s.sender)
+			graph.Tasks = slices.Clone(graph.Tasks)
+			waits = &graph.Tasks[s.opening].Waits
 		}
 		*waits = slices.Concat(*waits, gates[key])
 	}

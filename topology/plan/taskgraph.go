@@ -1,6 +1,10 @@
 package plan
 
-import "github.com/rocemu/rocemu/clock"
+import (
+	"slices"
+
+	"github.com/rocemu/rocemu/clock"
+)
 
 // A TaskGraph holds the dependencies of the flows and computations at one RNIC.
 //
@@ -10,7 +14,7 @@ import "github.com/rocemu/rocemu/clock"
 // engine's lookahead.
 type TaskGraph struct {
 	Counters Counter // the highest counter in use
-	Tasks    []Task
+	Tasks    []Task  // may be shared with other graphs, so copy it before changing a task
 }
 
 // A Counter identifies an event counter within a [TaskGraph]. Zero means none.
@@ -45,6 +49,11 @@ type Task struct {
 	Delay  clock.Duration
 	Raises Counter // at the end of each run
 	Timed  int32   // number of initial runs whose end is reported
+}
+
+// Equal reports whether t and u are the same task.
+func (t Task) Equal(u Task) bool {
+	return t.Runs == u.Runs && t.Delay == u.Delay && t.Raises == u.Raises && t.Timed == u.Timed && slices.Equal(t.Waits, u.Waits)
 }
 
 // NewCounter allocates a counter.
