@@ -16,6 +16,7 @@ type search struct {
 	stride   clock.Duration // between marks: the base times a power of two
 	marks    []mark
 	suspects []int32 // the witness's device, then the latest devices that limited a period
+	complete bool    // the base is so long that marks can afford to cover all devices
 	proving  bool    // the Skipper is proving or skipping a period
 
 	nextPoll   uint64 // a window number
@@ -31,7 +32,7 @@ type search struct {
 
 // A mark is a cheap extract of the state.
 type mark struct {
-	*state      // of the suspects
+	*state      // of the suspects, or of all devices
 	hops        int64
 	fingerprint uint64 // of all devices
 }
@@ -58,11 +59,12 @@ const (
 )
 
 const (
-	pollWindows = 16  // between looks at the witness
-	restWindows = 128 // between looks at the credit while there is no witness
-	silentHops  = 256 // per device, after which a witness that sees nothing is replaced
-	maxMarks    = 64
-	maxSuspects = 3
+	pollWindows      = 16  // between looks at the witness
+	restWindows      = 128 // between looks at the credit while there is no witness
+	silentHops       = 256 // per device, after which a witness that sees nothing is replaced
+	maxMarks         = 64
+	maxCompleteMarks = 8
+	maxSuspects      = 3
 )
 
 func (s *Skipper) initSearch() {
@@ -166,6 +168,8 @@ func (s *Skipper) setBase(base clock.Duration) {
 	x := &s.search
 	x.base, x.stride, x.marks, x.proving, s.action = base, base, x.marks[:0], false, nil
 	if base > 0 {
+		hopsPerBase := int64(s.engine.Totals().Hops) / (1 + int64(s.engine.Now())/int64(base))
+		x.complete = hopsPerBase > simulatedShare/2*x.scanCost
 		s.scheduleAction(s.engine.Now(), s.addMark)
 	}
 }
@@ -187,10 +191,17 @@ func (s *Skipper) addMark(now clock.Time) {
 		s.setBase(0) // the traffic has stopped
 		return
 	}
-	m := mark{s.scanner.captureState(now, x.suspects), s.hops, s.takeFingerprint(now)}
+	devices, kept := x.suspects, maxMarks
+	if x.complete {
+		devices, kept = s.engine.Local(), maxCompleteMarks
+	}
+	m := mark{s.scanner.captureState(now, devices), s.hops, s.takeFingerprint(now)}
 	x.spent += hopsPerMark + int64(len(s.plan.Devices))/fingerprintsPerHop
-	if length := s.matchMark(m, s.spentHops()-before); length > 0 {
-		s.provePeriod(now, length)
+	if p, hops := s.matchMark(m, s.spentHops()-before); p != nil && x.complete {
+		s.confirmPeriod(p, hops)
+		return
+	} else if p != nil {
+		s.provePeriod(now, p.length)
 		return
 	}
 	if n := len(x.marks); n > 0 && !s.Eager {
@@ -200,7 +211,7 @@ func (s *Skipper) addMark(now clock.Time) {
 			x.stride *= 2
 		}
 	}
-	if len(x.marks) == maxMarks {
+	if len(x.marks) == kept {
 		x.marks = slices.Delete(x.marks, 0, 1)
 	}
 	x.marks = append(x.marks, m)
@@ -218,9 +229,9 @@ func (s *Skipper) takeFingerprint(now clock.Time) (h uint64) {
 	return h
 }
 
-// matchMark returns the time since the latest mark that m repeats and that promises a
-// skip worth its proof, or 0. cost is what taking m has cost.
-func (s *Skipper) matchMark(m mark, cost int64) clock.Duration {
+// matchMark returns the period since the latest mark that m repeats and that promises a
+// skip worth its proof, or nil, and the hops in that period. cost is the cost of m.
+func (s *Skipper) matchMark(m mark, cost int64) (*period, int64) {
 	const scansPerSkip = 4
 	for _, earlier := range slices.Backward(s.search.marks) {
 		if earlier.fingerprint != m.fingerprint {
@@ -230,8 +241,8 @@ func (s *Skipper) matchMark(m mark, cost int64) clock.Duration {
 		needed := 1 + provingPeriods + s.periodsWorth(skippedShare*scansPerSkip, m.hops-earlier.hops)
 		p := derivePeriod(earlier.state, m.at, needed, func(i int) deviceState { return m.devices[i] })
 		if s.lastPeriod(p) >= needed {
-			return p.length
+			return p, m.hops - earlier.hops
 		}
 	}
-	return 0
+	return nil, 0
 }

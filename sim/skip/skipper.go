@@ -92,17 +92,23 @@ func (s *Skipper) provePeriod(now clock.Time, length clock.Duration) {
 		hops = max(s.hops-hops, 1)
 		needed := provingPeriods + s.periodsWorth(2, hops)
 		p := derivePeriod(first, now, needed, func(i int) deviceState { return s.scanner.scanDevice(first.devices[i].id) })
-		if p.bound < needed || !s.hasProgressed(p.start) {
+		if p.bound < needed {
 			s.resumeSearch(p.limiter)
-			return
+		} else {
+			s.confirmPeriod(p, hops)
 		}
-		s.scheduleAction(now.Add(length), func(now clock.Time) {
-			if p.confirmSteps(&s.scanner) {
-				s.skipPeriods(now, p, hops)
-			} else {
-				s.resumeSearch(p.limiter)
-			}
-		})
+	})
+}
+
+// confirmPeriod simulates the second period of p, which covers all devices, and then skips.
+func (s *Skipper) confirmPeriod(p *period, hopsPerPeriod int64) {
+	s.search.proving = true
+	s.scheduleAction(p.timeAfter(provingPeriods), func(now clock.Time) {
+		if s.hasProgressed(p.timeAfter(1)) && p.confirmSteps(&s.scanner) {
+			s.skipPeriods(now, p, hopsPerPeriod)
+		} else {
+			s.resumeSearch(p.limiter)
+		}
 	})
 }
 
