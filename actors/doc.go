@@ -19,7 +19,7 @@
 //
 // A frame travels from the sender's [Outbox] through a channel, one for each
 // direction of a cable, to the receiver's [Inbox]. The inbox merges the actor's
-// channels in an order that depends only on arrival times, device names and the
+// channels in an order that depends only on arrival times, earlier ties and the
 // seed. A run therefore has the same [Digest] for any window length, number of
 // workers and placement of actors. See docs/adr/0002-window-protocol.md, which
 // defines the rules W0 to W6.

@@ -19,7 +19,7 @@ type Inbox struct {
 	chunks     *chunkPool // of the worker that owns the inbox
 	prefetch   bool       // see ShouldPrefetch
 
-	tiedAt clock.Time // arrival of the latest frame that was one of several
+	tiedAt clock.Time // arrival of the latest frame that was one of several, or Never
 	claims []claim    // indexed by the number of the claimed port
 }
 
@@ -172,7 +172,7 @@ func (in *Inbox) EachFrame(fn func(*wire.Frame)) {
 // beginWindow loads the inbox with the frames that reach ports before end.
 func (in *Inbox) beginWindow(ports *portTable, end clock.Time) {
 	in.channels, in.pending = ports.inChannels(), ports.pending
-	in.cursors, in.end = in.cursors[:0], end
+	in.cursors, in.end, in.tiedAt = in.cursors[:0], end, clock.Never
 	if len(in.channels) > fewPorts {
 		in.prefetchPending()
 	}

@@ -109,3 +109,40 @@ func TestMergeEqualsSort(t *testing.T) {
 		t.Errorf("only %d arrivals without a tie; too few to test Peek", peeked)
 	}
 }
+
+// Ports 1 to 3 contend for one egress port and 4 and 5 for another; 6 has its own.
+func TestContendersTakeTurns(t *testing.T) {
+	const rounds = 60
+	egressOf := []int{0, 1, 1, 1, 2, 2, 3}
+	w, ports := &newWorkers(1, false)[0], &newPortTables([][]Cable{make([]Cable, 6)})[0]
+	for p := range 6 {
+		c := newChannel(-1, int32(p), 99, 1, uint16(p+1))
+		ports.inChannels()[p] = c
+		ports.markPending(p + 1)
+		for at := range clock.Time(rounds) {
+			w.outbox.push(c, &wire.Frame{}, at+1, 0)
+		}
+		c.publishFrames()
+	}
+	in, wins, takenAt := &w.inbox, make([]int, 7), map[int]clock.Time{}
+	for in.beginWindow(ports, rounds+1); in.Next() != clock.Never; {
+		f, port := in.Take()
+		if in.Claim(f.At, port, egressOf[port]); takenAt[egressOf[port]] != f.At {
+			takenAt[egressOf[port]] = f.At
+			wins[port]++
+		}
+	}
+	in.endWindow(true)
+	if want := []int{20, 20, 20, 30, 30, 60}; !slices.Equal(wins[1:], want) {
+		t.Errorf("the ports went first %v times, want %v", wins[1:], want)
+	}
+
+	// The worker's next actor has no ties. Its claims, such as those of frames that a
+	// fault releases, must not depend on the previous actor.
+	in.beginWindow(ports, rounds+1)
+	in.Claim(rounds, 6, 4)
+	in.Claim(rounds, 5, 4)
+	if at := ports.inChannels()[5].wonAt; at != -1 {
+		t.Errorf("port 6 won at %v without a tie", at)
+	}
+}

@@ -104,21 +104,21 @@ func (b *budget) wrapObserver(next func(clock.Time, uint64)) func(clock.Time, ui
 // checkMemory stops the run if the process still exceeds its limit after a garbage
 // collection.
 func (b *budget) checkMemory() {
-	if b.exceededLimit() == 0 {
+	if b.exceededLimit(0) == 0 {
 		return
 	}
 	debug.FreeOSMemory()
-	if b.over = b.exceededLimit(); b.over != 0 {
+	if b.over = b.exceededLimit(0); b.over != 0 {
 		b.stop()
 	}
 }
 
-// exceededLimit returns the process limit if memory use is above it, and otherwise
-// 0.
-func (b *budget) exceededLimit() int64 {
+// exceededLimit returns the process limit if memory use plus extra bytes is above it,
+// and otherwise 0.
+func (b *budget) exceededLimit(extra int64) int64 {
 	most := cmp.Or(processLimit(), UsableMemory())
 	metrics.Read(b.sample)
-	if most == 0 || b.sample[0].Value.Uint64()-b.sample[1].Value.Uint64() <= uint64(most) {
+	if most == 0 || b.sample[0].Value.Uint64()-b.sample[1].Value.Uint64()+uint64(extra) <= uint64(most) {
 		return 0
 	}
 	return most

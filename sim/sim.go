@@ -264,7 +264,7 @@ func Run(ctx context.Context, pl *plan.Plan, o Options) (*result.Result, error) 
 		}
 	}
 	f.forwarded = newFastForward(pl, f.findObstacle(&o))
-	f.configureSkipping(&o)
+	f.configureSkipping(&o, budget)
 	f.Engine.Observe = budget.wrapObserver(f.newObserver(&o))
 	if o.Between == nil {
 		f.Engine.Stride = Stride(pl)

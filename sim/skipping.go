@@ -7,6 +7,7 @@ import (
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/report/result"
 	"github.com/rocemu/rocemu/sim/skip"
+	"github.com/rocemu/rocemu/topology/plan"
 )
 
 // Skipping selects whether a run skips periods in which the fabric repeats itself
@@ -22,12 +23,15 @@ const (
 
 // configureSkipping creates the skipper, unless an observer needs every frame or
 // something other than the plan drives the fabric.
-func (f *Fabric) configureSkipping(o *Options) {
+func (f *Fabric) configureSkipping(o *Options, memory *budget) {
 	e := f.Engine
-	if o.Skipping == SkipNever || f.Plan.Run.NoSkipping || o.Between != nil || e.Outside != nil || e.Gate != nil || f.mayFastForward() {
+	if o.Skipping == SkipNever || f.Plan.Run.NoSkipping || o.Between != nil {
 		return
 	}
-	f.skipper = skip.New(f.Plan, e)
+	if f.Plan.Run.Until == plan.UntilStopped || e.Outside != nil || e.Gate != nil || f.mayFastForward() {
+		return
+	}
+	f.skipper = skip.New(f.Plan, e, func(bytes int64) bool { return memory.exceededLimit(bytes) == 0 })
 	f.skipper.Eager = o.Skipping == SkipEagerly
 	if o.Sample != nil || f.history.keep {
 		f.skipper.NextSample = f.history.schedules[sampleSchedule].Next

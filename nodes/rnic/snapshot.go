@@ -334,5 +334,6 @@ func (r *RNIC) writeGuards(w *snap.Writer) {
 	if !r.plan.Run.ListAll {
 		w.Guard(snap.Compared, int64(r.stats.samples.Len()), result.KeptSamples)
 	}
+	w.Guard(snap.Fixed, int64(r.counters.IntegrityErrors), 0) // each may add a finding
 	w.Time(clock.Time(r.plan.Run.Warmup))
 }

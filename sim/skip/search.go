@@ -79,6 +79,11 @@ func (s *Skipper) hasCredit(hops int64) bool {
 	return s.Eager || s.hops/simulatedShare+int64(s.Skipped.FrameHops/skippedShare)-s.spentHops() >= hops
 }
 
+// canStore reports whether there is memory for some states of the whole fabric.
+func (s *Skipper) canStore(states int64) bool {
+	return s.hasRoom(states * s.search.scanCost * scannedBytesPerHop)
+}
+
 // periodsWorth returns how many periods a skip must cover to pay for some scans.
 func (s *Skipper) periodsWorth(scans, hopsPerPeriod int64) int64 {
 	if s.Eager {
@@ -169,7 +174,7 @@ func (s *Skipper) setBase(base clock.Duration) {
 	x.base, x.stride, x.marks, x.proving, s.action = base, base, x.marks[:0], false, nil
 	if base > 0 {
 		hopsPerBase := int64(s.engine.Totals().Hops) / (1 + int64(s.engine.Now())/int64(base))
-		x.complete = hopsPerBase > simulatedShare/2*x.scanCost
+		x.complete = hopsPerBase > simulatedShare/2*x.scanCost && s.canStore(maxCompleteMarks+1)
 		s.scheduleAction(s.engine.Now(), s.addMark)
 	}
 }
@@ -200,7 +205,7 @@ func (s *Skipper) addMark(now clock.Time) {
 	if p, hops := s.matchMark(m, s.spentHops()-before); p != nil && x.complete {
 		s.confirmPeriod(p, hops)
 		return
-	} else if p != nil {
+	} else if p != nil && s.canStore(1) {
 		s.provePeriod(now, p.length)
 		return
 	}

@@ -22,6 +22,7 @@ type Skipper struct {
 
 	plan    *plan.Plan
 	engine  *actors.Engine
+	hasRoom func(bytes int64) bool
 	scanner scanner
 	search  search
 	hops    int64      // simulated, as of the latest call of countHops
@@ -32,9 +33,10 @@ type Skipper struct {
 	action func(now clock.Time)
 }
 
-// New returns a Skipper for an engine that executes pl.
-func New(pl *plan.Plan, e *actors.Engine) *Skipper {
-	s := &Skipper{plan: pl, engine: e, scanner: scanner{engine: e}}
+// New returns a Skipper for an engine that executes pl. Before it stores the state of the
+// whole fabric, it asks hasRoom whether the run can spare that many bytes.
+func New(pl *plan.Plan, e *actors.Engine, hasRoom func(bytes int64) bool) *Skipper {
+	s := &Skipper{plan: pl, engine: e, hasRoom: hasRoom, scanner: scanner{engine: e}}
 	s.initSearch()
 	return s
 }
