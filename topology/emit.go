@@ -24,7 +24,9 @@ func (r *resolver) renderResolved() (text []byte, modelLen int) {
 	if !run.has("stall") {
 		run = overlay(run, singleKeyMap("stall", &node{kind: scalarNode, text: r.plan.Run.Stall.String()}))
 	}
-	put("run", overlay(run, singleKeyMap("limit", &node{kind: scalarNode, text: r.plan.Run.Limit.String()})))
+	run = overlay(run, singleKeyMap("limit", &node{kind: scalarNode, text: r.plan.Run.Limit.String()}))
+	run.deleteChild("skip_periods") // it must not reach the IDs of traces, which hash this text
+	put("run", run)
 	put("topology", overlay(defaults().child("topology"), r.root.child("topology")))
 	sw := r.root.child("switches")
 	all := singleKeyMap("all", overlay(defaults().path("switches", "all"), expandSwitch(sw.child("all"))))

@@ -49,6 +49,7 @@ func newConfig(seed uint64, nic *plan.NIC, local, peer *roce.QPParams, mtu int) 
 	c := &qp.Config{
 		QPParams: *local, Personality: nic.Pers, MTU: mtu, Recovery: nic.Recovery, OutOfOrder: nic.OutOfOrder,
 		AckEvery:    nic.AckEvery || nic.Congestion == "swift", // only ACKs advance Swift's window
+		MeasureRTT:  nic.Congestion == "swift",
 		IngressHalf: nic.Latency - nic.Latency/2, Seed: seed,
 	}
 	t := resolveTimers(nic, local, peer)

@@ -9,6 +9,7 @@ import (
 
 // A bound is the number of periods, counted from the first state, in which the
 // model makes the same decisions.
+
 const unbounded = math.MaxInt64
 
 // A line is a value that is start + k*step after k periods.

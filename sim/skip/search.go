@@ -202,7 +202,8 @@ func (s *Skipper) addMark(now clock.Time) {
 	}
 	m := mark{s.scanner.captureState(now, devices), s.hops, s.takeFingerprint(now)}
 	x.spent += hopsPerMark + int64(len(s.plan.Devices))/fingerprintsPerHop
-	if p, hops := s.matchMark(m, s.spentHops()-before); p != nil && x.complete {
+	cost := s.spentHops() - before
+	if p, hops := s.matchMark(m, cost); p != nil && x.complete {
 		s.confirmPeriod(p, hops)
 		return
 	} else if p != nil && s.canStore(1) {
@@ -211,7 +212,7 @@ func (s *Skipper) addMark(now clock.Time) {
 	}
 	if n := len(x.marks); n > 0 && !s.Eager {
 		// Marks begin close together, and spread out until their cost is negligible.
-		spacing := (s.spentHops() - before) * min(16*int64(n), 2*simulatedShare)
+		spacing := cost * min(16*int64(n), 2*simulatedShare)
 		for hops := s.hops - x.marks[n-1].hops; hops < spacing; hops *= 2 {
 			x.stride *= 2
 		}

@@ -16,6 +16,7 @@ type Config struct {
 	MTU        int // path MTU in payload bytes: 256, 512, 1024, 2048, 4096 or, on a scale-up link, more
 	Recovery   roce.Recovery
 	AckEvery   bool // set AckReq on every packet
+	MeasureRTT bool // time one packet per round trip; see Effects.RTT
 	OutOfOrder bool // see placement.go
 
 	// Effective local ACK timeouts; see ResolveTimeout.

@@ -92,7 +92,7 @@ func (r *Requester) NextPacket(now clock.Time, f *wire.Frame) bool {
 	if f.Has(wire.FlagAckReq) {
 		r.probeSent = r.probing
 		r.awaitResponse(now, end)
-		if r.rttSeq == unset && f.Iter == 1 {
+		if r.qp.cfg.MeasureRTT && r.rttSeq == unset && f.Iter == 1 {
 			r.rttSeq, r.rttSentAt = seq, now
 		}
 	}
