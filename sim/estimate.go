@@ -21,6 +21,7 @@ const (
 	memTask     = 170
 	memTaskSpec = 180 // per task of a graph that differs from the previous RNIC's
 	memTaskRun  = 60  // per timed run of a task
+	memReadings = 600 // per flow, with run.fast_forward
 )
 
 // eventsPerHop is the mean number of engine events per link traversal: the
@@ -202,6 +203,9 @@ func (e *Estimate) estimateMemory(p *plan.Plan, requests []float64) {
 	}
 	e.Memory = memBase + runningBytes(p, nil) + int64(e.KeptRequests)*memRequest
 	var previous *plan.Task
+	if p.Run.FastForward > 0 {
+		e.Memory += int64(len(p.Flows)) * memReadings
+	}
 	for _, graph := range p.TaskGraphs {
 		if len(graph.Tasks) > 0 && &graph.Tasks[0] != previous {
 			e.Memory, previous = e.Memory+int64(len(graph.Tasks))*memTaskSpec, &graph.Tasks[0]

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"slices"
 
 	"github.com/rocemu/rocemu/actors"
 	"github.com/rocemu/rocemu/actors/snap"
@@ -17,9 +16,10 @@ const (
 	// intervalDivisor is the ratio of a phase's age to the time until its next reading.
 	// A measurement thus covers the last 70 % of the phase, whatever its time scale.
 	intervalDivisor = 6
-	// A reading costs about a quarter of a hop per flow, and hopsPerPort per port. A run
-	// takes freeReadings in quick succession, and then one per readingShare times as many
-	// hops, so that a fabric that never settles loses little speed.
+	// Readings take time, so a number of hops per flow and port must lie between two of
+	// them. After freeReadings without a jump, that number grows by the factor
+	// readingShare, so that a fabric that never settles loses little speed.
+	hopsPerFlow  = 1
 	hopsPerPort  = 8
 	freeReadings = 40
 	readingShare = 16
@@ -39,19 +39,20 @@ type forwarder struct {
 	phaseStart clock.Time
 	phase      phaseID
 	survey     rnic.Survey
-	readings   []*reading      // of the current phase, oldest first
-	spare      []rnic.Progress // of a discarded reading, for reuse
+	readings   []*reading        // of the current phase, oldest first
+	spare      [][]rnic.Progress // of discarded readings, for reuse
 
 	readingHops uint64 // least number of hops between two readings
+	readHops    uint64 // total at the latest reading
 	dueHops     uint64 // total from which the next reading may be taken
 	taken       uint64 // readings since the latest jump
 
-	delays       map[steady.Obstacle]clock.Duration // time for which each obstacle applied
-	mainObstacle steady.Obstacle                    // the one with the longest delay
+	delays       map[steady.Obstacle]uint64 // hops for which each obstacle applied
+	mainObstacle steady.Obstacle            // the one with the most hops
 }
 
 func newForwarder(f *Fabric) *forwarder {
-	w := &forwarder{Fabric: f, readingHops: uint64(len(f.Plan.Flows)), delays: map[steady.Obstacle]clock.Duration{}}
+	w := &forwarder{Fabric: f, readingHops: hopsPerFlow * uint64(len(f.Plan.Flows)), delays: map[steady.Obstacle]uint64{}}
 	w.detector = steady.Detector{Tolerance: f.forwarded.Tolerance, Fabric: w, End: clock.Time(f.Plan.Run.Limit)}
 	if at := f.Plan.Run.At; at > 0 {
 		w.detector.End = min(w.detector.End, at)
@@ -59,6 +60,7 @@ func newForwarder(f *Fabric) *forwarder {
 	for _, dev := range f.Plan.RNICs {
 		w.rnics = append(w.rnics, f.Nodes[dev].(*rnic.RNIC))
 	}
+	w.survey.Transfers = make([]rnic.Transfer, 0, len(f.Plan.Flows))
 	ports := 0
 	for dev, n := range f.Nodes {
 		w.firstPort = append(w.firstPort, ports)
@@ -87,7 +89,6 @@ func (w *forwarder) runToEnd(ctx context.Context) (actors.Result, error) {
 				return res, err
 			}
 			phase.Audit = &result.Audit{SimulatedNS: result.NS(jump.AuditLength), Error: w.detector.Audit(&before.Reading, &w.takeReading().Reading)}
-			w.forwarded.Phases[len(w.forwarded.Phases)-1] = phase
 			if phase.Audit.Error > w.detector.Tolerance {
 				break
 			}
@@ -98,23 +99,29 @@ func (w *forwarder) runToEnd(ctx context.Context) (actors.Result, error) {
 	return w.Engine.Run(ctx)
 }
 
-func (w *forwarder) beginPhase() { w.phaseStart, w.readings = w.now, nil }
+func (w *forwarder) beginPhase() {
+	for _, r := range w.readings {
+		w.spare = append(w.spare, r.Flows)
+	}
+	w.phaseStart, w.readings = w.now, nil
+}
 
 // examineAt takes a reading if one is due, and returns a jump if the phase is steady.
 func (w *forwarder) examineAt(now clock.Time) (jump *steady.Jump) {
-	elapsed, hops := now.Sub(w.now), w.Engine.Totals().Hops
+	hops := w.Engine.Totals().Hops
 	if w.now = now; hops < w.dueHops {
 		return nil
 	}
+	spent := hops - w.readHops
+	w.readHops, w.dueHops = hops, hops+w.readingHops
 	if w.taken++; w.taken > freeReadings {
-		hops += (readingShare - 1) * w.readingHops
+		w.dueHops = hops + readingShare*w.readingHops
 	}
-	w.dueHops = hops + w.readingHops
 	obstacle := w.surveyFabric()
 	if obstacle == "" {
 		jump, obstacle = w.extendMeasurement()
 	}
-	if w.delays[obstacle] += elapsed; w.delays[obstacle] > w.delays[w.mainObstacle] {
+	if w.delays[obstacle] += spent; w.delays[obstacle] > w.delays[w.mainObstacle] {
 		w.mainObstacle = obstacle
 	}
 	return jump
@@ -122,11 +129,7 @@ func (w *forwarder) examineAt(now clock.Time) (jump *steady.Jump) {
 
 // extendMeasurement adds a reading to the current phase and consults the detector.
 func (w *forwarder) extendMeasurement() (*steady.Jump, steady.Obstacle) {
-	if len(w.readings) > steady.Intervals {
-		w.spare = w.readings[0].Flows
-		w.readings = slices.Delete(w.readings, 0, 1)
-	}
-	if w.readings = append(w.readings, w.takeReading()); len(w.readings) <= steady.Intervals {
+	if w.takeReading(); len(w.readings) <= steady.Intervals {
 		return nil, steady.TooShort
 	}
 	for i, r := range w.readings {
@@ -136,7 +139,7 @@ func (w *forwarder) extendMeasurement() (*steady.Jump, steady.Obstacle) {
 }
 
 // applyJump skips a phase and adds it to the result.
-func (w *forwarder) applyJump(jump *steady.Jump) result.Phase {
+func (w *forwarder) applyJump(jump *steady.Jump) *result.Phase {
 	gap, first := rnic.Gap{From: w.now, To: w.now.Add(jump.Length)}, w.readings[0]
 	w.shiftClock(gap)
 	rnic.Omit(gap, w.survey.Transfers, jump.Omissions, first.bookmarks)
@@ -147,7 +150,7 @@ func (w *forwarder) applyJump(jump *steady.Jump) result.Phase {
 	w.now, w.taken = gap.To, 0
 	phase := result.Phase{Kind: result.PhaseSteady, FromNS: result.NS(gap.From), ToNS: result.NS(gap.To), ErrorBound: jump.ErrorBound}
 	w.forwarded.Phases = append(w.forwarded.Phases, phase)
-	return phase
+	return &w.forwarded.Phases[len(w.forwarded.Phases)-1]
 }
 
 // shiftClock moves the fabric across a gap without any other change.

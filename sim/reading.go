@@ -37,7 +37,7 @@ func (w *forwarder) surveyFabric() steady.Obstacle {
 		obstacle = steady.Obstacle(w.survey.Unsupported + " cannot be skipped")
 	case w.reuse != nil && !w.reuse.IsIdle():
 		obstacle = steady.TooShort
-	case losses != w.phase.losses:
+	case losses != w.phase.losses && obstacle == "":
 		obstacle = "frames are dropped or retransmitted"
 	}
 	if phase := (phaseID{w.survey.Milestones, losses, nextFault}); phase != w.phase || obstacle != "" {
@@ -107,10 +107,19 @@ func (w *forwarder) surveyFaults() (next clock.Time, obstacle steady.Obstacle) {
 	return next, obstacle
 }
 
-// takeReading reads the surveyed transfers and all devices.
+// takeReading reads the surveyed transfers and all devices. It adds the reading to
+// w.readings, in place of the oldest if the measurement is complete.
 func (w *forwarder) takeReading() *reading {
+	if len(w.readings) > steady.Intervals {
+		w.spare = append(w.spare, w.readings[0].Flows)
+		w.readings = slices.Delete(w.readings, 0, 1)
+	}
 	r := &reading{counters: credit.Read(w.Plan, w.meters)}
-	r.At, r.Flows, w.spare = w.now, slices.Grow(w.spare[:0], len(w.survey.Transfers)), nil
+	if n := len(w.spare) - 1; n >= 0 {
+		r.Flows, w.spare = w.spare[n][:0], w.spare[:n]
+	}
+	w.readings = append(w.readings, r)
+	r.At, r.Flows = w.now, slices.Grow(r.Flows, len(w.survey.Transfers))
 	for _, t := range w.survey.Transfers {
 		r.Flows = append(r.Flows, t.Progress(w.now))
 	}
@@ -125,6 +134,11 @@ func (w *forwarder) takeReading() *reading {
 
 // Outlook implements [steady.Fabric].
 func (w *forwarder) Outlook(flow int) rnic.Outlook { return w.survey.Transfers[flow].Outlook() }
+
+// PreviewCuts implements [steady.Fabric].
+func (w *forwarder) PreviewCuts(flow int, gap rnic.Gap, cuts rnic.Cuts) (clock.Duration, clock.Rate) {
+	return w.survey.Transfers[flow].PreviewCuts(gap, cuts)
+}
 
 // Counter implements [steady.Fabric].
 func (w *forwarder) Counter(rnic uint32, c plan.Counter) int64 { return w.rnics[rnic-1].Counter(c) }

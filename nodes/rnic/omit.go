@@ -1,17 +1,28 @@
 package rnic
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 
 	"github.com/rocemu/rocemu/clock"
+	"github.com/rocemu/rocemu/nodes/rnic/cc"
 	"github.com/rocemu/rocemu/nodes/roce"
 	"github.com/rocemu/rocemu/report/result"
 )
 
 // An Omission is the work that a flow would have done in a skipped phase: either whole
 // requests, or packets from its oldest request on.
-type Omission struct{ Requests, Packets int64 }
+type Omission struct {
+	Requests, Packets int64
+	Cuts              Cuts // if zero, the rate limit stays as it is
+}
+
+// Cuts describes how often DCQCN cuts the rate of a flow that takes turns with others.
+type Cuts struct {
+	Period clock.Duration // between two cuts, without the time that the limit adds
+	Bytes  int64          // sent between two cuts
+}
 
 // A Gap is a skipped interval of virtual time.
 type Gap struct{ From, To clock.Time }
@@ -72,11 +83,14 @@ func Omit(g Gap, transfers []Transfer, omissions []Omission, since []result.Book
 			if recent[r.num-1] == nil {
 				recent[r.num-1] = since[r.num-1].DurationsSince(&r.stats.samples, &r.stats.latencies)
 			}
-			t.omitRequests(g, o.Requests, recent[r.num-1][t.flow.spec.ID])
+			t.omitRequests(g, o.Requests, cmp.Or(recent[r.num-1][t.flow.spec.ID], new(result.Durations)))
 		case o.Packets > 0:
 			t.omitPackets(g, o.Packets)
-		case len(t.flow.starts) == 0:
-			t.recoverRate(g)
+		}
+		idle := omissions[i] == Omission{} && len(t.flow.starts) == 0
+		if d := t.dataSender().rate.dcqcn; d != nil && (idle || omissions[i].Cuts.Period > 0) {
+			d.Age(g.Length())
+			repeatCuts(d, g, omissions[i].Cuts)
 		}
 	}
 	// All sleeping flows now wait for later events, so the counters wake nothing.
@@ -90,25 +104,42 @@ func Omit(g Gap, transfers []Transfer, omissions []Omission, since []result.Book
 	}
 }
 
-// recoverRate lets the DCQCN timers of an idle transfer run through a gap.
-func (t Transfer) recoverRate(g Gap) {
-	for _, q := range [...]*queuePair{t.flow.qp, t.far} {
-		if d := q.rate.dcqcn; d != nil {
-			d.Age(g.Length())
-		}
+// repeatCuts passes the CNPs of a gap to d, and returns for how long d holds its flow
+// back. A QP joins the data queue only when its limit allows, so that time adds to the
+// wait for its turn.
+func repeatCuts(d *cc.DCQCN, g Gap, c Cuts) (held clock.Duration) {
+	if c.Period == 0 {
+		return 0
 	}
+	_, at := d.PeekLimit(g.From)
+	for {
+		wait := d.Rate(min(at.Add(c.Period/2), g.To)).Span(c.Bytes)
+		if at = max(at.Add(c.Period+wait), g.From); at >= g.To {
+			return held
+		}
+		d.OnFeedback(at, cc.Feedback{Kind: cc.CNP})
+		held += wait
+	}
+}
+
+// PreviewCuts returns for how long DCQCN would hold t back in a gap, and the limit
+// afterwards. The rate of t must have been cut before.
+func (t Transfer) PreviewCuts(g Gap, c Cuts) (held clock.Duration, limit clock.Rate) {
+	scratch := *t.dataSender().rate.dcqcn
+	held = repeatCuts(&scratch, g, c)
+	return held, scratch.Rate(g.To)
 }
 
 // omitRequests completes n requests. Those in progress take the place of later ones.
 func (t Transfer) omitRequests(g Gap, n int64, recent *result.Durations) {
 	r, fl := t.requester, t.flow
 	t.countRequests(n)
-	folded := r.stats.samples.Extend(fl.spec.ID, g.From, g.To)
-	folded.Statuses[roce.Success] += n
-	if recent != nil && g.From >= clock.Time(r.plan.Run.Warmup) {
+	busy := min(clock.Duration(n)*recent.MeanBusy(), g.Length())
+	folded := r.stats.samples.FoldBusy(fl.spec.ID, g.To.Add(-busy), g.To, n)
+	if g.From >= clock.Time(r.plan.Run.Warmup) {
 		folded.Spans.AddScaled(&recent.Completion, n)
 	}
-	if recent != nil && recent.Latency.N > 0 {
+	if recent.Latency.N > 0 {
 		r.stats.latencies.SpansOf(fl.spec.ID).AddScaled(&recent.Latency, n)
 	}
 	for i := range fl.starts {
@@ -132,12 +163,19 @@ func (t Transfer) omitRequests(g Gap, n int64, recent *result.Durations) {
 func (t Transfer) omitPackets(g Gap, n int64) {
 	r, fl := t.requester, t.flow
 	unsent, _ := t.transportPair().Remainder()
-	end := unsent
+	end, firstPost, lastPost := unsent, fl.starts[0], fl.starts[len(fl.starts)-1]
 	for ; end <= n; end += fl.qp.rc.PSNsFor(fl.spec.Size) {
 		start, now := fl.starts[0], g.timeAt(end, n)
-		r.stats.samples.Fold(fl.spec.ID, start, now, roce.Success, start >= clock.Time(r.plan.Run.Warmup))
 		fl.starts = append(slices.Delete(fl.starts, 0, 1), now)
+		// The samples before and after the gap account for the rest of the busy time.
+		folded := r.stats.samples.FoldBusy(fl.spec.ID, lastPost, max(fl.starts[0], lastPost+1), 1)
+		if start >= clock.Time(r.plan.Run.Warmup) {
+			folded.Spans.Add(now.Sub(start))
+		}
 		t.countRequests(1)
+	}
+	if end > unsent {
+		r.stats.samples.Extend(fl.spec.ID, firstPost, fl.starts[len(fl.starts)-1])
 	}
 	t.transportPair().Resize(end - n - unsent)
 }

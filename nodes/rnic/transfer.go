@@ -103,14 +103,22 @@ func (t Transfer) transportPair() qp.Pair {
 	return qp.Pair{Req: &t.flow.qp.rc.Req, Resp: &t.far.rc.Resp}
 }
 
+// dataSender returns the end of t that sends the payload.
+func (t Transfer) dataSender() *queuePair {
+	if t.flow.spec.Verb == roce.Read {
+		return t.far
+	}
+	return t.flow.qp
+}
+
 // Progress returns what t has delivered before now.
 func (t Transfer) Progress(now clock.Time) Progress {
 	if t.far.rc == nil {
 		return Progress{}
 	}
-	p, sender := Progress{Messages: t.far.recvMessages, MessageAt: t.far.lastDelivery}, t.flow.qp
-	if t.flow.spec.Verb == roce.Read {
-		p.Packets, p.PacketAt, sender = sender.rc.Req.Acked(), sender.lastDelivery, t.far
+	p, sender := Progress{Messages: t.far.recvMessages, MessageAt: t.far.lastDelivery}, t.dataSender()
+	if sender == t.far {
+		p.Packets, p.PacketAt = t.flow.qp.rc.Req.Acked(), t.flow.qp.lastDelivery
 	} else {
 		p.Packets, p.PacketAt = t.far.rc.Resp.Arrivals()
 	}

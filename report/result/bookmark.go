@@ -3,6 +3,8 @@ package result
 import (
 	"math/bits"
 	"slices"
+
+	"github.com/rocemu/rocemu/clock"
 )
 
 // A Bookmark is a position in the completions and latencies of one RNIC.
@@ -12,7 +14,19 @@ type Bookmark struct {
 }
 
 // Durations holds the completion times and one-way latencies of some requests.
-type Durations struct{ Completion, Latency Spans }
+type Durations struct {
+	Completion, Latency Spans
+
+	overlap clock.Duration // of each listed request with its predecessor
+	lastEnd clock.Time
+}
+
+// MeanBusy returns the time per request for which the flow had any outstanding. It is too
+// high if folded requests overlapped.
+func (d *Durations) MeanBusy() clock.Duration {
+	sum := durationSum{d.Completion.N, d.Completion.Hi, d.Completion.Lo}
+	return sum.meanDuration() - d.overlap/clock.Duration(max(sum.count, 1))
+}
 
 func durationsOf(byFlow map[int32]*Durations, flow int32) *Durations {
 	if byFlow[flow] == nil {
@@ -42,7 +56,9 @@ func (b *Bookmark) DurationsSince(s *Samples, l *Latencies) map[int32]*Durations
 		byFlow[flow].Latency.subtract(&earlier.Latency)
 	}
 	for i := b.samples; i < len(s.Flow); i++ {
-		durationsOf(byFlow, s.Flow[i]).Completion.Add(s.End[i].Sub(s.Start[i]))
+		d := durationsOf(byFlow, s.Flow[i])
+		d.Completion.Add(s.End[i].Sub(s.Start[i]))
+		d.overlap, d.lastEnd = d.overlap+max(d.lastEnd.Sub(s.Start[i]), 0), s.End[i]
 	}
 	for i := b.latencies; i < len(l.Flow); i++ {
 		durationsOf(byFlow, l.Flow[i]).Latency.Add(l.Span[i])

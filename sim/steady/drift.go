@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/rocemu/rocemu/clock"
+	"github.com/rocemu/rocemu/nodes/rnic"
 )
 
 // This file looks for slow changes that leave the rates alone for a while, and then
@@ -68,12 +71,11 @@ const safeLossyBytes = 32 << 10
 // minEvents is the number of marks or pauses from which the rates reflect them.
 const minEvents = Intervals
 
-// reachesLimit reports whether DCQCN steadily lowers limits that have no effect yet, so
-// that they would take effect before the flows end. Each cut multiplies a limit, so its
-// logarithm falls linearly.
-func (d *Detector) reachesLimit() bool {
+// trackLimits reports whether DCQCN steadily lowers limits that have little effect yet,
+// and whether many would take effect before their flows end. Each cut multiplies a limit,
+// so its logarithm falls linearly.
+func (d *Detector) trackLimits() (falling, runsOut bool) {
 	var total track
-	runsOut := false
 	for _, g := range d.groups {
 		reaching := 0
 		for _, m := range g.members {
@@ -90,10 +92,55 @@ func (d *Detector) reachesLimit() bool {
 				reaching++
 			}
 		}
-		// A few of many flows that take turns only leave their turns to the others.
+		// The trend of a single flow is too rough to go by.
 		runsOut = runsOut || reaching > len(g.members)/4
 	}
-	return runsOut && d.isFalling(&total)
+	return d.isFalling(&total), runsOut
+}
+
+// continueCuts lets falling limits go on falling during a jump, because they may delay the
+// last packets of their flows. It returns false if they would throttle flows any earlier.
+func (d *Detector) continueCuts(jump *Jump) bool {
+	if falling, runsOut := d.trackLimits(); !falling || runsOut {
+		return !falling
+	}
+	throttled := 0
+	for i := range d.groups {
+		if g := &d.groups[i]; g.relation == takingTurns {
+			throttled += d.yieldTurns(g, jump)
+		}
+	}
+	jump.ErrorBound = d.Tolerance // the measurement says nothing about this model
+	return float64(throttled) <= unmeasured*d.Tolerance*float64(len(d.flows))
+}
+
+// yieldTurns sets the cuts of the members of g, and passes the turns that they miss as a
+// result to the whole group. It returns the number of members that end up throttled.
+func (d *Detector) yieldTurns(g *group, jump *Jump) (throttled int) {
+	gap := rnic.Gap{From: d.latestTime(), To: d.latestTime().Add(jump.Length)}
+	var total, kept float64
+	for _, m := range g.members {
+		total += d.flows[m].rate
+	}
+	for _, m := range g.members {
+		f := &d.flows[m]
+		if f.cuts > 0 {
+			turnRate := max(total/float64(len(g.members)), f.rate)
+			perCut := max(float64(d.Readings[Intervals].Flows[m].Packets-d.Readings[0].Flows[m].Packets)/float64(f.cuts), 1)
+			cuts := rnic.Cuts{Period: clock.Duration(perCut / turnRate), Bytes: int64(perCut * float64(f.Flow.Size/f.RequestPackets))}
+			held, limit := d.Fabric.PreviewCuts(m, gap, cuts)
+			if float64(limit) < f.bitRate() {
+				throttled++
+			}
+			f.rate = min(f.rate, product(turnRate, max(1-float64(held)/float64(jump.Length), 0.5)))
+			jump.Omissions[m].Cuts = cuts
+		}
+		kept += f.rate
+	}
+	for _, m := range g.members {
+		d.flows[m].rate *= total / kept
+	}
+	return throttled
 }
 
 // maxSlip is the fraction of a request by which two flows may shift against each other

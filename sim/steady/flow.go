@@ -26,7 +26,8 @@ type flow struct {
 	rate      float64 // packets per picosecond: first as measured, then as predicted
 	spare     float64 // packets that it can omit
 	mode      mode
-	throttled bool // congestion control sets its rate
+	cuts      uint8 // intervals in which DCQCN cut its limit
+	throttled bool  // congestion control sets its rate
 }
 
 // quantum returns the smallest number of packets that f can omit.
@@ -113,16 +114,16 @@ func (d *Detector) measureFlow(i int) Obstacle {
 // checkThrottling finds out whether congestion control sets the rate of flow i. Such a
 // rate is steady only if cuts keep undoing its increase.
 func (d *Detector) checkThrottling(i int) Obstacle {
-	f, cuts := &d.flows[i], 0
+	f := &d.flows[i]
 	for k, r := range d.Readings[1:] {
 		p := &r.Flows[i]
 		// Any limit delays a flow that waits between requests.
 		f.throttled = f.throttled || p.Limit > 0 && (f.mode == byRequests || float64(p.Limit) < 2*f.bitRate())
 		if p.CutAt >= d.Readings[k].At {
-			cuts++
+			f.cuts++
 		}
 	}
-	if f.throttled && cuts < Intervals*3/4 {
+	if f.throttled && f.cuts < Intervals*3/4 {
 		return Drifts
 	}
 	return ""

@@ -112,10 +112,9 @@ func (d *Detector) roundingError(length float64) (worst float64) {
 	return worst
 }
 
-// divideWork returns what each flow omits in a jump of the given length. Each member of
+// divideWork fills in what each flow omits in a jump of the given length. Each member of
 // a group passes its rounding error on to the next, so that the total is right.
-func (d *Detector) divideWork(length float64) []rnic.Omission {
-	omissions := make([]rnic.Omission, len(d.flows))
+func (d *Detector) divideWork(length float64, omissions []rnic.Omission) {
 	for _, g := range d.groups {
 		var quanta, carry float64
 		for k, m := range g.members {
@@ -132,5 +131,4 @@ func (d *Detector) divideWork(length float64) []rnic.Omission {
 			}
 		}
 	}
-	return omissions
 }

@@ -47,6 +47,8 @@ type Fabric interface {
 	// Path returns the egress ports on the planned path of a flow's data, as indexes in
 	// [Reading.Ports].
 	Path(flow int) []int
+	// PreviewCuts is [rnic.Transfer.PreviewCuts] for a flow.
+	PreviewCuts(flow int, gap rnic.Gap, cuts rnic.Cuts) (held clock.Duration, limit clock.Rate)
 	// Counter returns the value of a counter in the task graph of an RNIC.
 	Counter(rnic uint32, c plan.Counter) int64
 	// CounterRoom returns how far the counter may rise without waking a task, or a flow
@@ -111,7 +113,7 @@ func (d *Detector) Propose() (*Jump, Obstacle) {
 	if length < measured || length > maxGain*measured {
 		return nil, TooShort
 	}
-	if d.reachesThreshold(remaining) || d.reachesLimit() || d.slipsOutOfStep(remaining) {
+	if d.reachesThreshold(remaining) || d.slipsOutOfStep(remaining) {
 		return nil, Drifts
 	}
 	skippedPart := length / (length + measured + audit)
@@ -119,15 +121,20 @@ func (d *Detector) Propose() (*Jump, Obstacle) {
 	if bound > d.Tolerance {
 		return nil, Fluctuates
 	}
-	return &Jump{clock.Duration(length), d.divideWork(length), bound, clock.Duration(audit)}, ""
+	jump := &Jump{clock.Duration(length), make([]rnic.Omission, len(d.flows)), bound, clock.Duration(audit)}
+	if !d.continueCuts(jump) {
+		return nil, Drifts
+	}
+	d.divideWork(length, jump.Omissions)
+	return jump, ""
 }
 
 // Audit compares the rates behind the latest proposal with those between two later
 // readings. It returns the largest relative error of any group, less the part that
 // the group's known fluctuation explains.
 //
-// A jump changes only the clock and the work that is left. What the fabric does next
-// is therefore what it would have done at the start of the skipped phase.
+// A jump leaves the queues and the frames in flight as they are. What the fabric does
+// next is therefore a sample of what it would have done in the skipped phase.
 func (d *Detector) Audit(from, to *Reading) (worst float64) {
 	elapsed := float64(to.At.Sub(from.At))
 	for i := range d.groups {

@@ -33,7 +33,7 @@ func TestEstimatesMatchExactRuns(t *testing.T) {
 		"late flow":          {lines: bulk + ", {name: b, from: rnic1, to: rnic6, verb: write, size: 10MB, start: 5ms}"},
 		"computation":        {lines: bulk + ", {name: b, from: rnic2, to: rnic3, verb: write, size: 5MB}, {name: c, from: rnic3, to: rnic2, verb: write, size: 5MB, after: b, compute: 6ms}"},
 		"slow host":          {"{name: a, from: rnic1, to: rnic5, verb: write, size: 1KB, count: 30000, window: 16}", "rnics: {all: {host: {per_request: 1us}}}"},
-		"endless":            {"{name: a, from: rnic1, to: rnic5, verb: write, size: 20MB, count: forever}", "run: {until: 16ms}"},
+		"endless":            {"{name: a, from: rnic1, to: rnic5, verb: write, size: 20MB, count: forever}", "run: {until: 64ms}"},
 		"warm-up":            {"{name: a, from: rnic1, to: rnic5, verb: write, size: 8KB, count: 8000}", "run: {warmup: 30ms}"},
 		"slow link":          {bulk, `faults: ["rate rnic1:1 to=10Gbps at=4ms for=10ms"]`},
 		"loss after a jump":  {bulk, `faults: ["drop leaf1:1 at=8ms count=1"]`},
@@ -90,8 +90,8 @@ func TestUnsuitableRunsStayExact(t *testing.T) {
 		"TCP or UDP":     "workload: [" + bulk + ", {name: b, from: rnic2, to: rnic6, transport: udp, size: 1KB, count: forever, rate: 1Gbps}]\nrun: {until: 5ms}",
 		"atomics":        "workload: [{name: a, from: rnic1, to: rnic5, verb: fetch-add, add: 1, count: 5000}]",
 		"can run out":    "workload: [{name: a, from: rnic1, to: rnic5, verb: send, size: 8KB, count: 2000}]\nrnics: {all: {qp: {recv_repost: 10ms}}}",
-		"rare needs":     "workload: [" + bulk + "]\nfaults: [{name: rare, kind: loss, target: \"leaf1:1\", p: 1e-5}]",
-		"numbered needs": "workload: [" + bulk + "]\nfaults: [{name: numbered, kind: drop, target: \"leaf1:1\", at: 10ms, match: {psn: 40000, iteration: 1}}]",
+		"rare needs":     "workload: [" + bulk + "]\nfaults: [{name: rare, kind: loss, target: \"leaf1:1\", probability: 1e-5}]",
+		"numbered needs": "workload: [" + bulk + "]\nfaults: [{name: numbered, kind: drop, target: \"leaf1:1\", at: 10ms, count: 1, match: {psn: 48800}}]",
 	} {
 		fast, exact := runFabric(t, twoRacks+text, 1, onePercent), runFabric(t, twoRacks+text, 1)
 		if fast.Digest != exact.Digest || !strings.Contains(fast.FastForward.Note, note) {

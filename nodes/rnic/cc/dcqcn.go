@@ -78,7 +78,7 @@ func (d *DCQCN) PeekLimit(now clock.Time) (limit clock.Rate, cutAt clock.Time) {
 
 // Age makes the timers behave as if the given time had passed in addition.
 func (d *DCQCN) Age(by clock.Duration) {
-	d.lastTimer, d.periodStart = d.lastTimer.Add(-by), d.periodStart.Add(-by)
+	d.lastTimer, d.periodStart, d.lastCut = d.lastTimer.Add(-by), d.periodStart.Add(-by), d.lastCut.Add(-by)
 }
 
 // Target returns the target rate as of the last call.
