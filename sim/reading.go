@@ -119,10 +119,7 @@ func (w *forwarder) takeReading() *reading {
 		r.Flows, w.spare = w.spare[n][:0], w.spare[:n]
 	}
 	w.readings = append(w.readings, r)
-	r.At, r.Flows = w.now, slices.Grow(r.Flows, len(w.survey.Transfers))
-	for _, t := range w.survey.Transfers {
-		r.Flows = append(r.Flows, t.Progress(w.now))
-	}
+	r.At, r.Flows = w.now, rnic.AppendProgress(slices.Grow(r.Flows, len(w.survey.Transfers)), w.survey.Transfers, w.now)
 	for _, n := range w.rnics {
 		r.bookmarks = append(r.bookmarks, n.Bookmark())
 	}

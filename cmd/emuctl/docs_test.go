@@ -19,7 +19,7 @@ var (
 // TestIntroductions follows the README and the tutorial as a reader would.
 func TestIntroductions(t *testing.T) {
 	dir := t.TempDir()
-	for _, page := range []string{"../../README.md", "../../docs/tutorial.md"} {
+	for _, page := range []string{"../../README.md", "../../docs/tutorial.md", "../../docs/how-to/speed-up-long-runs.md"} {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

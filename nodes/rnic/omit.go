@@ -22,6 +22,7 @@ type Omission struct {
 type Cuts struct {
 	Period clock.Duration // between two cuts, without the time that the limit adds
 	Bytes  int64          // sent between two cuts
+	Most   int64          // limit on their number
 }
 
 // A Gap is a skipped interval of virtual time.
@@ -108,18 +109,16 @@ func Omit(g Gap, transfers []Transfer, omissions []Omission, since []result.Book
 // back. A QP joins the data queue only when its limit allows, so that time adds to the
 // wait for its turn.
 func repeatCuts(d *cc.DCQCN, g Gap, c Cuts) (held clock.Duration) {
-	if c.Period == 0 {
-		return 0
-	}
 	_, at := d.PeekLimit(g.From)
-	for {
+	for range c.Most {
 		wait := d.Rate(min(at.Add(c.Period/2), g.To)).Span(c.Bytes)
 		if at = max(at.Add(c.Period+wait), g.From); at >= g.To {
-			return held
+			break
 		}
 		d.OnFeedback(at, cc.Feedback{Kind: cc.CNP})
 		held += wait
 	}
+	return held
 }
 
 // PreviewCuts returns for how long DCQCN would hold t back in a gap, and the limit

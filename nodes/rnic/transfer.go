@@ -1,6 +1,9 @@
 package rnic
 
 import (
+	"unsafe"
+
+	"github.com/rocemu/rocemu/actors/mem"
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/nodes/rnic/qp"
 	"github.com/rocemu/rocemu/nodes/roce"
@@ -111,8 +114,24 @@ func (t Transfer) dataSender() *queuePair {
 	return t.flow.qp
 }
 
-// Progress returns what t has delivered before now.
-func (t Transfer) Progress(now clock.Time) Progress {
+// AppendProgress appends what each transfer has delivered before now to dst.
+func AppendProgress(dst []Progress, transfers []Transfer, now clock.Time) []Progress {
+	const lead = 8 // the responders lie all over the memory, so they are prefetched
+	for i, t := range transfers {
+		if i+2*lead < len(transfers) {
+			mem.Prefetch(unsafe.Pointer(transfers[i+2*lead].far), 2)
+			next := transfers[i+lead]
+			next.far.prefetchTransport()
+			if d := next.flow.qp.rate.dcqcn; d != nil {
+				mem.Prefetch(unsafe.Pointer(d), 2)
+			}
+		}
+		dst = append(dst, t.readProgress(now))
+	}
+	return dst
+}
+
+func (t Transfer) readProgress(now clock.Time) Progress {
 	if t.far.rc == nil {
 		return Progress{}
 	}

@@ -127,11 +127,12 @@ func (d *Detector) yieldTurns(g *group, jump *Jump) (throttled int) {
 		if f.cuts > 0 {
 			turnRate := max(total/float64(len(g.members)), f.rate)
 			perCut := max(float64(d.Readings[Intervals].Flows[m].Packets-d.Readings[0].Flows[m].Packets)/float64(f.cuts), 1)
-			cuts := rnic.Cuts{Period: clock.Duration(perCut / turnRate), Bytes: int64(perCut * float64(f.Flow.Size/f.RequestPackets))}
+			cuts := rnic.Cuts{Period: clock.Duration(perCut / turnRate), Bytes: int64(perCut * float64(f.packetBytes())), Most: math.MaxInt64}
 			held, limit := d.Fabric.PreviewCuts(m, gap, cuts)
 			if float64(limit) < f.bitRate() {
 				throttled++
 			}
+			f.heldBack = float64(held)*turnRate >= 1
 			f.rate = min(f.rate, product(turnRate, max(1-float64(held)/float64(jump.Length), 0.5)))
 			jump.Omissions[m].Cuts = cuts
 		}

@@ -27,6 +27,7 @@ type flow struct {
 	spare     float64 // packets that it can omit
 	mode      mode
 	cuts      uint8 // intervals in which DCQCN cut its limit
+	heldBack  bool  // a falling limit costs it at least one turn in the jump
 	throttled bool  // congestion control sets its rate
 }
 
@@ -39,6 +40,8 @@ func (f *flow) quantum() float64 {
 }
 
 func (f *flow) requestRate() float64 { return f.rate / float64(f.RequestPackets) }
+
+func (f *flow) packetBytes() int64 { return f.Flow.Size / f.RequestPackets }
 
 // bitRate returns the payload rate in bit/s.
 func (f *flow) bitRate() float64 {

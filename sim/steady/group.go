@@ -129,7 +129,7 @@ func (d *Detector) formGroups() {
 // the same marking ports, or 0 if flow i passes no such port.
 func (d *Detector) hashBottlenecks(i int) (key uint64) {
 	f := &d.flows[i]
-	terms := clock.Mix(uint64(f.Flow.Line), uint64(f.LineRate), uint64(f.Flow.Size/f.RequestPackets))
+	terms := clock.Mix(uint64(f.Flow.Line), uint64(f.LineRate), uint64(f.packetBytes()))
 	for _, port := range d.Fabric.Path(i) {
 		if d.Readings[Intervals].Ports[port].Marked > d.Readings[0].Ports[port].Marked {
 			key = clock.Mix(key, uint64(port), terms)

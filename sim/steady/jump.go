@@ -120,9 +120,15 @@ func (d *Detector) divideWork(length float64, omissions []rnic.Omission) {
 		for k, m := range g.members {
 			f := &d.flows[m]
 			if k == 0 || g.relation != lockstep {
-				carry += length * f.rate / f.quantum()
-				quanta = math.Floor(min(carry+0.5, f.spare/f.quantum()))
+				share := length * f.rate / f.quantum()
+				if carry += share; !f.heldBack { // such a flow ends last, and cannot make up for the errors of others
+					share = carry
+				}
+				quanta = math.Floor(min(max(share+0.5, 0), f.spare/f.quantum()))
 				carry -= quanta
+			}
+			if cuts := &omissions[m].Cuts; cuts.Bytes > 0 {
+				cuts.Most = int64(quanta) * f.packetBytes() / cuts.Bytes
 			}
 			if f.mode == byRequests {
 				omissions[m].Requests = int64(quanta)
