@@ -184,7 +184,7 @@ func (l *local) submitPaced(p *plan.Plan, n int, pace ledger.Pace, edit func(*le
 // result waits for the end of a run and merges its parts.
 func (l *local) result(id string, tick func(*coord.Status)) (*result.Result, *ledger.Run, emu.Cost) {
 	l.t.Helper()
-	ctx := within(l.t, 3*time.Minute)
+	ctx := within(l.t, 3*patience)
 	run, err := l.c.Wait(ctx, id, tick)
 	if err != nil {
 		s, _ := l.c.Status(within(l.t, 5*time.Second))

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/coord"
 	"github.com/rocemu/rocemu/coord/ledger"
 	"github.com/rocemu/rocemu/report/result"
@@ -38,26 +39,27 @@ var roomy = fabric{file: "pod.yaml", sets: []string{
 	"topology.servers=64", "workload.replicate.shift=64", "workload.replicate.size=2MB", "expect=[]",
 }}
 
-// podsApart has two PODs that exchange no frames.
-const podsApart = `
-schema: 1
-name: apart
-topology: {pods: 2, cores: 2, spines: 2, leaves: 2, servers: 2}
-workload:
-  - {name: a, from: rnic1, to: rnic3, verb: write, size: 64KB, count: 100}
-  - {name: b, from: rnic2, to: rnic3, verb: write, size: 64KB, count: 100}
-  - {name: c, from: rnic8, to: rnic5, verb: read, size: 1MB, count: 6}
-`
-
-// podsJoining adds a flow that connects the PODs halfway through the run.
-const podsJoining = podsApart + "  - {name: d, from: rnic4, to: rnic6, verb: write, size: 2MB, start: 500us}\n"
+// soakPlans returns the fabrics of the soak. Two have islands, which a flow joins
+// halfway through the second.
+func soakPlans(t *testing.T) []*plan.Plan {
+	const bridge = "workload.+={name: bridge, from: rnic1, to: rnic9, verb: write, size: 2MB, start: 5ms}"
+	longer := []string{"workload.long.count=60", "workload.short.count=40"}
+	return []*plan.Plan{
+		planOf(t, "pods.yaml", twoPods, longer...), fabric{file: "pod.yaml"}.plan(t),
+		planOf(t, "pods.yaml", twoPods, append(longer, "name=joining", bridge)...),
+		fabric{file: "incast.yaml"}.plan(t), roomy.plan(t), long.plan(t),
+	}
+}
 
 // keeper is never killed after the upgrade, so that its leaks accumulate.
 const keeper = "c1"
 
 // hourlyQuota is the least that an hour of soaking includes. On a slow machine
 // the test continues until it has reached these numbers.
-var hourlyQuota = map[string]float64{"kill": 200, "network cut": 100, "full disk": 20}
+var hourlyQuota = map[string]float64{"kill": 200, "network cut": 100, "full disk": 20, islandRun: 5}
+
+// islandRun counts the runs that restarted a slot and had islands that ran apart.
+const islandRun = "run with islands"
 
 // TestSoak runs fabrics on one cluster for the duration in SOAK, such as 1h. It
 // upgrades all processes in the middle of the first run, and then applies
@@ -68,10 +70,7 @@ func TestSoak(t *testing.T) {
 	if err != nil {
 		t.Skip("slow; SOAK=1h runs it for an hour")
 	}
-	plans := []*plan.Plan{
-		planOf(t, "apart.yaml", podsApart), fabric{file: "pod.yaml"}.plan(t), planOf(t, "joining.yaml", podsJoining, "name=joining"),
-		fabric{file: "incast.yaml"}.plan(t), roomy.plan(t), long.plan(t),
-	}
+	plans := soakPlans(t)
 	var want []*result.Result
 	for _, p := range plans {
 		want = append(want, alone(t, p))
@@ -147,29 +146,42 @@ func (s *soak) upgradeDuringRun(p *plan.Plan, want *result.Result) {
 	s.checkResult(id, want)
 }
 
-// disruptRun executes a plan under disruptions. Most runs are paced, which saves
-// CPU time; they still run at full speed whenever they catch up after a disruption.
+// disruptRun executes a plan under disruptions. To save CPU time, some runs are
+// paced, and some execute one step just as each disruption begins.
 func (s *soak) disruptRun(p *plan.Plan, want *result.Result) {
-	pace := paceFor(want, s.randomTime(20*time.Second)+10*time.Second)
-	if s.r.IntN(3) == 0 {
-		pace.Num = 0
+	mode, pace := s.pickOne([]string{"paced", "stepped", "stepped", "free", "free"}), ledger.Pace{Den: 1}
+	if mode == "paced" {
+		pace = paceFor(want, s.randomTime(20*time.Second)+10*time.Second)
 	}
-	id := s.submitPaced(p, []int{1, 2, 2, 3, 4, 4, 5}[s.r.IntN(7)], pace, func(x *ledger.RunSpec) {
-		x.Batch, x.CheckpointMS = s.r.IntN(2) == 0, s.r.IntN(3)*(200+s.r.IntN(800))
+	id := s.submit(p, []int{1, 2, 2, 3, 4, 4, 5}[s.r.IntN(7)], func(x *ledger.RunSpec) {
+		x.Pause, x.Batch, x.CheckpointMS = true, s.r.IntN(2) == 0, s.r.IntN(2)*(200+s.r.IntN(800))
 	})
-	// A run that has not ended by then must at least end without disruptions.
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(s.randomTime(2 * time.Second)) {
-		if s.during("the run begins", func(r *coord.RunStatus) bool { return r.Windows > 0 || r.Phase.Over() }).Phase.Over() {
+	s.t.Logf("%s, %s", p.Name, mode)
+	if s.check(s.c.Pace(within(s.t, patience), pace)); mode != "stepped" {
+		s.check(s.c.Resume(within(s.t, patience)))
+	}
+	// After two minutes the run may finish in peace. Commands fail once it has
+	// ended, and checkResult notices any other failure.
+	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(s.randomTime(1500 * time.Millisecond)) {
+		if mode == "stepped" {
+			_, _ = s.c.Step(within(s.t, patience), clock.Duration(want.VirtualNS/10)*clock.Nanosecond)
+			time.Sleep(s.randomTime(100 * time.Millisecond))
+		}
+		if s.during("the run is placed", func(r *coord.RunStatus) bool { return r.Phase != ledger.Placing }).Phase.Over() {
 			break
 		}
 		s.disruptOnce()
 	}
+	_ = s.c.Resume(within(s.t, patience))
 	s.checkResult(id, want)
 }
 
 func (s *soak) checkResult(id string, want *result.Result) {
-	got, run, _ := s.result(id, nil)
-	s.t.Logf("%s: %d slots, batch %t, paced %t, %d moves, digest %s", run.Spec.Files[0].Name, len(run.Slots), run.Spec.Batch, run.Paced(), run.Moves, got.Digest)
+	got, run, cost := s.result(id, nil)
+	s.t.Logf("%d slots, %d islands, batch %t, %d moves, digest %s", len(run.Slots), cost.Islands, run.Spec.Batch, run.Moves, got.Digest)
+	if cost.Islands > 1 && run.Moves > 0 && !run.Paced() { // a paced run is in lockstep
+		s.done[islandRun]++
+	}
 	if same(s.t, got, want); s.t.Failed() {
 		s.t.FailNow()
 	}
