@@ -259,10 +259,14 @@ func (l *Local) startJanitor() error {
 	return nil
 }
 
+// uncollectedBytes is what all children together may allocate before they collect garbage.
+const uncollectedBytes = 320 << 20
+
 // startProcess starts child i and restarts it, with backoff, when it exits.
 func (l *Local) startProcess(i, restarts int) error {
 	name := fmt.Sprintf("p%d", i+1)
 	args := []string{"--name", name, "--nats", l.URL, "--creds", l.memberSeed(), "--data", filepath.Join(l.Dir, name), "--shared", l.sharedDir(), "--workers", strconv.Itoa(max(1, l.opts.Workers)), "--cores", "1"}
+	args = append(args, "--first-gc-bytes", strconv.Itoa(uncollectedBytes/l.opts.Processes))
 	if l.opts.SharedMemory {
 		args = append(args, "--shared-memory", filepath.Join(l.Dir, "lanes"))
 	}

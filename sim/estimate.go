@@ -37,6 +37,8 @@ type Estimate struct {
 	Hops         float64        // link traversals by data and acknowledgement frames
 	Events       float64        // engine events
 	Span         clock.Duration // lower bound on the virtual time with traffic
+	Busy         clock.Duration // time for which the busiest port sends
+	CableHops    []float64      // Hops by cable, as if responses retraced their requests
 	Windows      float64        // windows with traffic
 	Requests     float64
 	KeptRequests float64 // those that are stored individually
@@ -58,7 +60,7 @@ type Estimate struct {
 // Foresee estimates a run from its plan alone. It assumes that every flow follows
 // its ECMP hash, that nothing is lost, and that a full port runs at line rate.
 func Foresee(p *plan.Plan) Estimate {
-	e := Estimate{Flows: len(p.Flows), QPs: len(p.QPs), BottleneckDev: -1}
+	e := Estimate{Flows: len(p.Flows), QPs: len(p.QPs), BottleneckDev: -1, CableHops: make([]float64, len(p.Cables))}
 	horizon := float64(p.Run.Limit)
 	if p.Run.Until == plan.UntilTime {
 		horizon = min(horizon, float64(p.Run.At))
@@ -77,6 +79,7 @@ func Foresee(p *plan.Plan) Estimate {
 	}
 	for dev := range busy {
 		for port, t := range busy[dev] {
+			e.Busy = max(e.Busy, clock.Duration(min(t, horizon, 1<<62)))
 			if t > span {
 				span, e.BottleneckDev, e.BottleneckPort = t, int32(dev), port+1
 			}
@@ -99,6 +102,9 @@ func Foresee(p *plan.Plan) Estimate {
 		}
 		hops := done * float64(d.packets+d.acks) * float64(len(d.path))
 		e.Requests, e.Hops = e.Requests+done, e.Hops+hops
+		for _, leg := range d.path {
+			e.CableHops[p.Devices[leg.Dev].Ports[leg.Out-1].Cable] += hops / float64(len(d.path))
+		}
 		if s := e.Simulated; s != nil {
 			if s[0], s[1] = s[0]+least[i]*hops, s[1]+most[i]*hops; f.Waits != nil {
 				done = min(done, max(rnic.SupervisedSamples-requests[f.From-1], 0))

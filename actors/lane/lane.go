@@ -47,7 +47,12 @@ type control struct {
 // A Lane carries the messages of one sender to one receiver. The zero value
 // carries nothing. A Lane is not safe for concurrent use.
 type Lane struct {
+	// Spin lets Take poll briefly before it sleeps, for as long as that succeeds. It
+	// suits processes that have a core each.
+	Spin bool
+
 	memory []byte // nil if the lane is not usable
+	credit int    // see spinFor
 }
 
 func (l *Lane) control() *control { return (*control)(unsafe.Pointer(&l.memory[0])) }
@@ -130,6 +135,9 @@ func (l *Lane) Expect(n uint64) {
 func (l *Lane) Take(n uint64, buf []byte, patience time.Duration) (_ []byte, ok bool) {
 	l.access(func(c *control) {
 		cell := &c.cell[n%cells]
+		if l.Spin && patience > 0 && cell.stamp.Load() != n+1 {
+			l.spinFor(&cell.stamp, n+1)
+		}
 		for start := time.Now(); cell.stamp.Load() != n+1; {
 			left := patience - time.Since(start)
 			if left <= 0 {
@@ -149,6 +157,31 @@ func (l *Lane) Take(n uint64, buf []byte, patience time.Duration) (_ []byte, ok 
 		}
 	})
 	return buf, ok
+}
+
+// In a virtual machine, sleeping and waking cost each side about 20 µs.
+const (
+	spinTime  = 200 * time.Microsecond
+	maxCredit = 16
+	spinPause = 64 // waits without spinning, once the credit is used up
+)
+
+// spinFor polls for a stamp. Success earns credit and failure costs it, so a receiver
+// stops competing with a sender that needs its core.
+func (l *Lane) spinFor(stamp *atomic.Uint64, want uint64) {
+	if l.credit < 0 {
+		l.credit++
+		return
+	}
+	for start := time.Now(); time.Since(start) < spinTime; {
+		if stamp.Load() == want {
+			l.credit = min(l.credit+1, maxCredit)
+			return
+		}
+	}
+	if l.credit--; l.credit < 0 {
+		l.credit = -spinPause
+	}
 }
 
 // Operations of futex(2).

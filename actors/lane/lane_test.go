@@ -104,3 +104,14 @@ func TestOrphansAreRemoved(t *testing.T) {
 		}
 	}
 }
+
+func TestFutileSpinningPauses(t *testing.T) {
+	l := &create(t, t.TempDir(), "r").Lanes[0]
+	l.Spin, l.credit = true, maxCredit
+	for range maxCredit + 2 {
+		l.Take(10, nil, time.Nanosecond)
+	}
+	if l.credit != 1-spinPause {
+		t.Errorf("credit %d, want a pause", l.credit)
+	}
+}

@@ -12,6 +12,10 @@ import (
 // hub is the process that merges summaries if Config.Hub is set.
 const hub = 0
 
+// MinProcsForHub is the number of processes from which Config.Hub pays. It adds a hop
+// but avoids a quadratic number of messages.
+const MinProcsForHub = 5
+
 // exchangeViaHub implements Exchange with a hub. Each process sends the hub its summary
 // and the set of processes for which it has frames. The hub responds with the
 // merged summary and the set of processes to expect frames from. The frames

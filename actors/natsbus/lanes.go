@@ -2,6 +2,7 @@ package natsbus
 
 import (
 	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/rocemu/rocemu/actors/lane"
@@ -37,6 +38,7 @@ func (c *Carrier) ShareMemory(dir string) error {
 	}
 	c.shared = &sharedMemory{file: file, peers: make([]lanePeer, c.cfg.Procs)}
 	for i := range c.peers {
+		file.Lanes[i].Spin = c.cfg.Procs <= runtime.NumCPU()
 		c.shared.peers[i].sender = lane.NewSender(dir, nameOf(i), c.cfg.Self)
 	}
 	return nil

@@ -37,10 +37,10 @@ type chunk struct {
 	last uint64 // number of its last batch
 }
 
-// New chunks grow with the retained bytes, between these sizes.
+// New chunks grow with the retained bytes, between these sizes, unless batches are large.
 const (
 	minChunkBytes = 64 << 10
-	maxChunkBytes = 8 << 20
+	maxChunkBytes = 2 << 20
 )
 
 // copyToChunk returns a copy of batch n.
@@ -62,7 +62,7 @@ func (r *retention) allocChunk(size int) []byte {
 			return data
 		}
 	}
-	return mem.MakeHuge(max(size, minChunkBytes, min(8*r.bytes, r.limit/8, maxChunkBytes)))[:0]
+	return mem.MakeHuge(max(size, minChunkBytes, min(8*r.bytes, r.limit/8, max(maxChunkBytes, 8*size))))[:0]
 }
 
 // recycleChunks frees the chunks whose batches are all released or spilled.

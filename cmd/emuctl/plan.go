@@ -7,27 +7,32 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocemu/rocemu/coord/emu"
 	"github.com/rocemu/rocemu/sim/sizing"
 	"github.com/rocemu/rocemu/topology"
 )
 
 type planFlags struct {
 	fileFlags
-	Memory string `flag:"memory" was:"budget" help:"allow the run <SIZE> of memory (default 80 % of the available memory)"`
-	Probe  string `flag:"probe" help:"measure this machine by running the fabric for <DURATION> after every QP has started; 0s only estimates"`
+	Memory  string `flag:"memory" was:"budget" help:"allow the run <SIZE> of memory (default 80 % of the available memory)"`
+	Probe   string `flag:"probe" help:"measure this machine by running the fabric for <DURATION> after every QP has started; 0s only estimates"`
+	Latency string `flag:"latency" help:"assume a network latency of <DURATION> from one machine through NATS to another"`
 }
 
 func (a *app) planCmd() *cobra.Command {
-	f := planFlags{Probe: "500ms"}
+	f := planFlags{Probe: "500ms", Latency: "50us"}
 	return a.command(verb{
-		use:   "plan FILE [--memory 8GiB] [--probe 500ms]",
+		use:   "plan FILE [--memory 8GiB] [--probe 500ms] [--latency 50us]",
 		short: "Estimate time and memory, and recommend workers and processes",
 		long: `Estimates memory, frame hops and windows from the file, and runs the fabric
-briefly to measure this machine. The command fails if the run would not fit in
---memory. For each job it forecasts the step time and the bus bandwidths.
+briefly to measure this machine. A run of up to six times --probe is followed to
+its end. The command fails if the run would not fit in --memory. For each job it
+forecasts the step time and the bus bandwidths.
 
-Processes exchange one batch per window, so more processes are faster only if
-each window holds much work. They always spread the memory and isolate failures.`,
+For 2 to 16 processes it shows the cables that the placement cuts, the islands that
+exchange no frames, the virtual time between exchanges, and the estimated gain on
+this machine and on several. It also says up to which latency and from which size a
+second machine pays. Only a single process can skip periods or fast-forward.`,
 		example: "  emuctl plan examples/pod-3072.yaml\n  emuctl plan bench/w1.yaml --memory 1GiB --probe 0s",
 		flags:   &f,
 		run: func(ctx context.Context, args []string) error {
@@ -41,6 +46,10 @@ func (a *app) runPlan(ctx context.Context, files []string, f *planFlags) error {
 	if err != nil || probe < 0 || probe > time.Minute {
 		return fmt.Errorf("--probe %q: want a wall time from 0s to 1m", f.Probe)
 	}
+	latency, err := time.ParseDuration(f.Latency)
+	if err != nil || latency < 0 || latency > time.Second {
+		return fmt.Errorf("--latency %q: want a one-way time from 0s to 1s, such as 50us", f.Latency)
+	}
 	budget := sizing.DefaultBudget()
 	if f.Memory != "" {
 		if budget, err = topology.ParseSize(f.Memory); err != nil {
@@ -51,7 +60,10 @@ func (a *app) runPlan(ctx context.Context, files []string, f *planFlags) error {
 	if err != nil {
 		return err
 	}
-	advice, err := sizing.Advise(ctx, l.plan, budget, probe)
+	advice, err := sizing.Advise(ctx, l.plan, sizing.Options{
+		Budget: budget, Probe: probe, Latency: latency,
+		Place: func(processes int) []int32 { return emu.PlaceEvenly(l.plan, processes) },
+	})
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,10 @@ func (a *app) runFabric(ctx context.Context, files []string, f *runFlags) error 
 	}
 	// Tune the GC already here: loading and writing are part of the run. After a
 	// run in this process the program exits, so nothing needs restoring.
-	_, restoreGC := sim.TuneGC(1, 1)
+	loaded, restoreGC := sim.TuneGC(1, 1)
+	if f.Processes != "" {
+		sim.DelayFirstGC(64 << 20)
+	}
 	early := launch.StartEarly(ctx, a.launchOptions(f))
 	defer early.Close()
 	l, err := a.prepareRun(ctx, files, f)
@@ -77,7 +80,9 @@ func (a *app) runFabric(ctx context.Context, files []string, f *runFlags) error 
 			return a.runOnLocalCluster(ctx, l, f, early)
 		}
 	}
-	if f.Interactive || f.Processes != "" && l.plan.Run.Until == plan.UntilStopped {
+	if f.Processes != "" {
+		loaded()
+	} else if f.Interactive { // the slot tunes the GC itself
 		restoreGC()
 	}
 	ctx, stop := interruptible(ctx)

@@ -393,7 +393,7 @@ func (c *Client) WaitOr(ctx context.Context, id string, ended <-chan struct{}, t
 		cancel()
 		interval := 100 * time.Millisecond
 		if err == nil {
-			if s.Run != nil && s.Run.Idle {
+			if s.Run != nil && s.Run.Idle || ended != nil && tick == nil {
 				interval = time.Second
 			}
 			if tick != nil {

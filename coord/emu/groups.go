@@ -9,6 +9,12 @@ import (
 	"github.com/rocemu/rocemu/topology/plan"
 )
 
+// PlaceEvenly is [leader.Layout.PlaceEvenly] for a plan.
+func PlaceEvenly(p *plan.Plan, members int) []int32 {
+	layout := leader.Layout{Names: make([]string, len(p.Devices)), Groups: placementGroups(p)}
+	return layout.PlaceEvenly(members)
+}
+
 // placementGroups returns the racks and the other switches of p, POD by POD. A
 // POD's spines and crossbars are spread evenly between its racks, and the cores
 // over the PODs, so that each slot gets switches in proportion to its racks.

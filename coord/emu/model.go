@@ -95,8 +95,9 @@ func (m *Model) Layout(s *ledger.RunSpec) (*leader.Layout, error) {
 	if p.Run.Until == plan.UntilTime {
 		l.End = min(l.End, p.Run.At)
 	}
+	l.Names = make([]string, len(p.Devices))
 	for i := range p.Devices {
-		l.Names = append(l.Names, p.Devices[i].Name)
+		l.Names[i] = p.Devices[i].Name
 	}
 	l.Groups = placementGroups(p)
 	l.Divide = func(owner []int32) actors.Division { return sim.Divide(p, owner, s.Batch) }

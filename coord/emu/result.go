@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/rocemu/rocemu/actors"
+	"github.com/rocemu/rocemu/actors/mem"
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/coord/ledger"
 	"github.com/rocemu/rocemu/coord/slot"
@@ -31,6 +32,9 @@ type Cost struct {
 	Moves          int     `json:"moves"`
 }
 
+// partExpansion is the size of decoded and merged parts, relative to their encoding.
+const partExpansion = 16
+
 // Parts fetches and decodes the parts of an ended run, several slots at a time.
 // fetch returns the blob with a given sum.
 func Parts(run *ledger.Run, fetch func(sum string) ([]byte, error)) (parts []*result.Part, err error) {
@@ -47,6 +51,7 @@ func Parts(run *ledger.Run, fetch func(sum string) ([]byte, error)) (parts []*re
 			defer func() { <-room }()
 			b, err := fetch(d.Parts)
 			if err == nil {
+				mem.Reserve(int64(len(b))*partExpansion - mem.MinReserve)
 				bySlot[i], err = result.DecodeParts(b)
 			}
 			if err != nil {

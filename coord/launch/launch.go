@@ -69,8 +69,9 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (*remote.Outcome, error) 
 	cluster := o.Early
 	if cluster == nil {
 		cluster = o.startCluster(ctx, p)
+		defer cluster.Close()
 	}
-	defer cluster.Close()
+	defer func() { go cluster.Close() }() // while the caller of StartEarly reports the result
 	if err := cluster.await(); err != nil {
 		return nil, err
 	}
@@ -128,7 +129,8 @@ type Cluster struct {
 }
 
 // StartEarly starts the processes of a run while the caller loads the plan. It
-// returns nil if they depend on the plan. [Run] reports any error.
+// returns nil if they depend on the plan. [Run] reports any error. The caller must
+// close the cluster.
 func StartEarly(ctx context.Context, o Options) *Cluster {
 	if _, err := strconv.Atoi(o.Processes); err != nil {
 		return nil
@@ -150,7 +152,7 @@ func (o Options) startCluster(ctx context.Context, p *plan.Plan) *Cluster {
 	return c
 }
 
-// Close ends the cluster. It does nothing if c is nil or closed.
+// Close returns when the cluster has ended. c may be nil or already closed.
 func (c *Cluster) Close() {
 	if c != nil && c.await() == nil {
 		c.closed.Do(c.local.Close)

@@ -183,6 +183,13 @@ func assignDevices(l *Layout, members []*ledger.Member, fixed []int32) (owner []
 	return dropEmptySlots(owner, slots)
 }
 
+// PlaceEvenly returns the slot that each device gets in a cluster of n equal members,
+// n >= 1. A small fabric may have fewer than n slots.
+func (l *Layout) PlaceEvenly(n int) []int32 {
+	owner, _, _ := assignDevices(l, slices.Repeat([]*ledger.Member{{}}, n), nil) // only pinned devices cause errors
+	return owner
+}
+
 // podSlackDivisor lets a slot miss its weight by a further 1/8 to keep a POD whole.
 const podSlackDivisor = 8
 

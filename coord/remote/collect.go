@@ -77,11 +77,15 @@ func (r *Run) Collect(ctx context.Context, options CollectOptions) (*Outcome, er
 			}
 		})
 	}
-	_, err := r.client.WaitOr(ctx, r.ID, options.Ended, func(s *coord.Status) {
-		if options.Progress != nil && s.Run != nil && s.Run.ID == r.ID {
-			options.Progress(s.Run)
+	var tick func(*coord.Status)
+	if options.Progress != nil {
+		tick = func(s *coord.Status) {
+			if s.Run != nil && s.Run.ID == r.ID {
+				options.Progress(s.Run)
+			}
 		}
-	})
+	}
+	_, err := r.client.WaitOr(ctx, r.ID, options.Ended, tick)
 	stopPolling()
 	poller.Wait()
 	if err != nil {

@@ -44,15 +44,11 @@ func (r *Runner) connectEngine(e *actors.Engine) (carriers, error) {
 	return carriers{all, island}, nil
 }
 
-// minSlotsForHub is the number of slots from which one of them merges the
-// summaries. That adds a hop but avoids a quadratic number of messages.
-const minSlotsForHub = 5
-
 func (r *Runner) newCarrier(name string, self, slots int, owner []int32, firstExchange uint64) (*natsbus.Carrier, error) {
 	run, host := r.initial, r.host
 	return natsbus.New(host.Bus, natsbus.Config{
 		Run: name, Key: Key(host.ModelVersion, run.Hash, r.Run),
-		Self: self, Owner: owner, Procs: slots, Hub: slots >= minSlotsForHub,
+		Self: self, Owner: owner, Procs: slots, Hub: slots >= natsbus.MinProcsForHub,
 		Resume: firstExchange, Restarted: r.Incarnation > 1 || run.RestartPoint() != nil,
 		GiveUp: host.GiveUp, Dir: host.Dir, Retain: host.Retain,
 	})

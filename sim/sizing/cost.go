@@ -73,5 +73,9 @@ func (r *Report) measureCost(ctx context.Context, p *plan.Plan, e *sim.Estimate,
 	r.Measured, r.PerWindow = true, float64(done.Events)/float64(done.Windows)
 	r.Events = r.Hops * float64(done.Events) / float64(done.FrameHops)
 	r.Windows, r.Rate = r.Events/r.PerWindow, r.Events/running
+	if probing.Err() != nil { // windows get emptier as flows end, but the busiest port needs its time
+		r.Windows = max(r.Windows, min(e.Windows, float64(e.Busy/p.Window)))
+		r.PerWindow = r.Events / r.Windows
+	}
 	return ctx.Err()
 }

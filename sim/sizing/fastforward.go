@@ -23,6 +23,7 @@ func (r *Report) forecastFastForward(p *plan.Plan, e *sim.Estimate) {
 		return
 	}
 	r.Processes, r.Advice = 1, "one process: run.fast_forward has no effect on several"
+	r.SecondMachine = SecondMachine{}
 	if r.FastForward = (&FastForward{Hops: e.Simulated}); e.Simulated == nil {
 		return
 	}

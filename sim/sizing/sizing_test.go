@@ -1,24 +1,43 @@
 package sizing
 
-import "testing"
+import (
+	"math"
+	"testing"
+
+	"github.com/rocemu/rocemu/actors"
+	"github.com/rocemu/rocemu/clock"
+)
+
+// forecastHalves forecasts a fabric that is cut in half and computes for 1 ms per RNIC.
+func forecastHalves(r Report) Report {
+	size := float64(r.RNICs)
+	r.Cores, r.Rate, r.Events, r.Hops, r.SetupS = 2, 1e7, 1e4*size, 6e3*size, 50e-6*size
+	r.CPUS = r.SetupS + r.Events/r.Rate
+	r.compareSchedules([]*schedule{{Division: actors.Division{Step: clock.Microsecond}, processes: 2, steps: 2000, share: 0.52, crossing: 0.05}})
+	return r
+}
 
 func TestProcessesMustClearlyBeatWorkers(t *testing.T) {
 	for _, c := range []struct {
-		name          string
-		perWindow     float64
-		workers, want int
+		Report
+		want int
 	}{
-		{"pod-3072, measured to be slower in 2, 4 and 8 processes", 8000, 2, 1},
-		{"pod-3072 on one core", 8000, 1, 1},
-		{"a huge fabric on one core", 1e6, 1, 4},
-		{"a huge fabric on eight cores", 1e6, 8, 1},
+		{Report{Name: "small", RNICs: 64, Workers: 1}, 1},
+		{Report{Name: "large, with one worker", RNICs: 10_000, Workers: 1}, 2},
+		{Report{Name: "large, with two workers", RNICs: 10_000, Workers: 2}, 1},
+		{Report{Name: "large and periodic", RNICs: 10_000, Workers: 1, Skips: true}, 1},
 	} {
-		r := Report{PerWindow: c.perWindow, Workers: c.workers, Windows: 1300, Rate: 1e7, SetupS: 0.2, Hops: 1, Events: 2}
-		for _, n := range []int{1, 2, 4, 8} {
-			r.Choices = append(r.Choices, r.predictChoice(n))
+		if r := forecastHalves(c.Report); r.Processes != c.want {
+			t.Errorf("%s: %s; want %d", r.Name, r.Advice, c.want)
 		}
-		if r.recommendProcesses(); r.Processes != c.want {
-			t.Errorf("%s: %s; want %d", c.name, r.Advice, c.want)
+	}
+}
+
+func TestSecondMachinePaysAtItsLimits(t *testing.T) {
+	limits := forecastHalves(Report{RNICs: 10_000, LatencyS: 50e-6}).SecondMachine
+	for _, r := range []Report{{RNICs: 10_000, LatencyS: limits.MaxLatencyS}, {RNICs: limits.MinRNICs, LatencyS: 50e-6}} {
+		if gain := forecastHalves(r).Choices[1].ClusterGain; math.Abs(gain-requiredGain) > 0.01 {
+			t.Errorf("%d RNICs at %g s: gain %.2f, want %.2f", r.RNICs, r.LatencyS, gain, requiredGain)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func TestInterrupt(t *testing.T) {
 	best := runLimit
 	for try := 0; try < 5 && best > time.Second; try++ {
 		at := time.Time{}
-		code := thin.run(t, 2, t.TempDir(), func(c *exec.Cmd) {
+		code := fabric{file: thin.file, sets: []string{"run.until=60s"}}.run(t, 2, t.TempDir(), func(c *exec.Cmd) {
 			wellUnderWay(t, c.Env)
 			at = time.Now()
 			if err := c.Process.Signal(os.Interrupt); err != nil {

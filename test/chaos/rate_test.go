@@ -6,7 +6,7 @@ import (
 )
 
 // thin is a fabric of nearly empty windows.
-var thin = fabric{file: "pod.yaml", sets: []string{"run.window=10ns"}}
+var thin = fabric{file: "../deploy/compose/fabric.yaml", sets: []string{"run.until=50ms"}}
 
 // TestRates prints the cost of a window between processes, for docs/cluster.md.
 func TestRates(t *testing.T) {

@@ -48,8 +48,7 @@ func (p *project) finish(faults ...string) result {
 	var at struct {
 		At int64 `json:"at_ps"`
 	}
-	want := p.virtual() + 3*millisecond
-	if err := json.Unmarshal([]byte(p.emuctl("stop", "--at", fmt.Sprintf("%dps", want), "--json")), &at); err != nil || at.At == 0 {
+	if err := json.Unmarshal([]byte(p.emuctl("stop", "--json")), &at); err != nil || at.At == 0 {
 		p.t.Fatalf("stop: %v", err)
 	}
 	r := parseResult(p.t, p.emuctl("result", "--json"))

@@ -25,7 +25,7 @@ type TurnKey struct {
 	Group int16  // index into Device.Groups; -1 if there is no route
 }
 
-// Trace yields each device's ID and the turns that the flows of one phase take there.
+// Trace yields each switch's ID and the turns that the flows of one phase take there.
 // It reuses the slice.
 //
 // Flows of one class to RNICs with the same routes share a single walk, so the
@@ -39,7 +39,10 @@ func Trace(p *plan.Plan, flows []*plan.Flow) iter.Seq2[int, []Turn] {
 	return func(yield func(int, []Turn) bool) {
 		var all volumes[turnID]
 		var turns []Turn
-		for id := range t.switches {
+		for id, s := range t.switches {
+			if s == nil {
+				continue
+			}
 			t.gatherTurns(id, &all)
 			turns = turns[:0]
 			for i, key := range all.keys {
@@ -91,6 +94,9 @@ func (s *volumes[K]) add(key K, v Volume) {
 		s.sums[i].add(v)
 		return
 	}
+	if len(s.keys) == minIndexed/8 { // probably a whole rack; save three reallocations
+		s.keys, s.sums = slices.Grow(s.keys, minIndexed-len(s.keys)), slices.Grow(s.sums, minIndexed-len(s.keys))
+	}
 	if s.keys, s.sums = append(s.keys, key), append(s.sums, v); len(s.keys) < minIndexed {
 		return
 	}
@@ -127,7 +133,7 @@ type tracer struct {
 	bundles        []*bundle
 	bundleByKey    map[bundleKey]*bundle
 
-	switches []switchTraffic // by device
+	switches []*switchTraffic // by device; nil for an RNIC
 }
 
 // switchTraffic is the traffic that reaches one switch.
@@ -148,7 +154,12 @@ type delivery struct {
 func newTracer(p *plan.Plan) *tracer {
 	t := &tracer{
 		plan: p, representative: make([]address, countAddresses(p)), bundleByKey: map[bundleKey]*bundle{},
-		switches: make([]switchTraffic, len(p.Devices)),
+		switches: make([]*switchTraffic, len(p.Devices)),
+	}
+	for id := range p.Devices {
+		if p.Devices[id].Kind != plan.RNIC {
+			t.switches[id] = new(switchTraffic)
+		}
 	}
 	previous := map[int32]address{} // by last switch
 	for _, id := range p.RNICs {
@@ -247,7 +258,7 @@ func (t *tracer) walkBundle(b *bundle) {
 		for i, at := range arrivals {
 			switch {
 			case at.device == last:
-				s := &t.switches[last]
+				s := t.switches[last]
 				s.deliveries = append(s.deliveries, delivery{b, sums[i], at.port, len(s.turns.keys)})
 			case t.plan.Devices[at.device].Switch != nil:
 				t.addTurn(at, b.class, b.destination, sums[i])
@@ -276,7 +287,7 @@ func (t *tracer) walkBundle(b *bundle) {
 // each delivery among the destinations of its bundle.
 func (t *tracer) gatherTurns(id int, all *volumes[turnID]) {
 	all.reset()
-	s, copied := &t.switches[id], 0
+	s, copied := t.switches[id], 0
 	copyTurns := func(end int) {
 		for ; copied < end; copied++ {
 			all.add(s.turns.keys[copied], s.turns.sums[copied])

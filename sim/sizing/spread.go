@@ -1,0 +1,181 @@
+package sizing
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/rocemu/rocemu/actors/natsbus"
+	"github.com/rocemu/rocemu/report"
+	"github.com/rocemu/rocemu/report/result"
+)
+
+// The costs of distribution in seconds on the reference machine. docs/cluster.md
+// compares the resulting forecasts with measurements.
+const (
+	launchSeconds = 0.07 // to start and stop a cluster
+
+	// Each process resolves the plan again, and the client decodes and merges all
+	// parts. The rest of the set-up is divided among the processes.
+	serialSetup  = 0.35
+	dividedSetup = 1.0
+
+	frameBytes = 32   // of a frame in a batch
+	linkRate   = 10e9 // bits per second between machines
+)
+
+// A transport holds the seconds that an exchange costs one process.
+type transport struct {
+	hop     float64 // until a batch has woken its receiver, without the network
+	message float64 // per peer
+	frame   float64 // per frame sent or received
+}
+
+var (
+	sharedMemory = transport{hop: 12e-6, message: 5e-6, frame: 50e-9}
+	overNATS     = transport{hop: 120e-6, message: 30e-6, frame: 200e-9}
+)
+
+// requiredGain is the predicted speed-up from which more processes are recommended.
+// A smaller one is within the error of the prediction.
+const requiredGain = 1.25
+
+// Choice is the forecast for a number of processes with one worker each. Times cover
+// the whole command, and gains compare them with one process and one worker.
+type Choice struct {
+	Processes int       `json:"processes"`
+	Cut       int       `json:"cut_cables"` // cables between processes
+	Islands   int       `json:"islands"`
+	StepNS    result.NS `json:"step_ns"` // virtual time between exchanges, at the start
+	Steps     float64   `json:"steps"`
+	// On this machine, through shared memory; 0 if it has too few cores.
+	WallS float64 `json:"wall_s"`
+	Gain  float64 `json:"gain"`
+	// With a machine like this one for each process, through NATS.
+	ClusterWallS float64 `json:"cluster_wall_s"`
+	ClusterGain  float64 `json:"cluster_gain"`
+}
+
+// SecondMachine says when two machines are faster than one by a quarter.
+type SecondMachine struct {
+	// MaxLatencyS is the highest one-way latency for this fabric; 0 if there is none.
+	MaxLatencyS float64 `json:"max_latency_s"`
+	// MinRNICs is the smallest fabric of this shape and traffic per RNIC, at the
+	// report's latency; 0 if there is none.
+	MinRNICs int `json:"min_rnics"`
+}
+
+// A forecast splits the wall time of a run by what it depends on.
+type forecast struct {
+	work  float64 // seconds that grow with the size of the fabric
+	fixed float64 // seconds that do not
+	trips float64 // times that the run waits for the network
+}
+
+func (f forecast) wallTime(latency float64) float64 { return f.work + f.fixed + f.trips*latency }
+
+func (r *Report) forecastRun(s *schedule, t transport) forecast {
+	_, slots := s.stepAt(0)
+	trips := s.steps
+	if slots >= natsbus.MinProcsForHub {
+		trips *= 2
+	}
+	setup := 2*r.loadS + (r.SetupS-r.loadS)*(serialSetup+dividedSetup/float64(s.processes))
+	return forecast{
+		work:  setup + s.share*r.Events/r.Rate + s.crossing*r.Hops*t.frame,
+		fixed: launchSeconds + trips*t.hop + s.steps*float64(slots-1)*t.message,
+		trips: trips,
+	}
+}
+
+// compareSchedules fills in the choices and the recommendation.
+func (r *Report) compareSchedules(schedules []*schedule) {
+	r.Choices = []Choice{{Processes: 1, Islands: 1, WallS: r.CPUS, Gain: 1, ClusterWallS: r.CPUS, ClusterGain: 1}}
+	network := overNATS
+	network.frame += frameBytes * 8 / linkRate / 2 // full duplex
+	for _, s := range schedules {
+		step, _ := s.stepAt(0)
+		c := Choice{Processes: s.processes, Cut: s.Cables, Islands: 1, StepNS: result.NS(step), Steps: s.steps}
+		if s.IsApartAt(0) {
+			c.Islands = len(s.Islands)
+		}
+		if s.processes <= r.Cores {
+			c.WallS = r.forecastRun(s, sharedMemory).wallTime(0)
+			c.Gain = r.CPUS / c.WallS
+		}
+		f := r.forecastRun(s, network)
+		c.ClusterWallS = f.wallTime(r.LatencyS)
+		c.ClusterGain = r.CPUS / c.ClusterWallS
+		r.Choices = append(r.Choices, c)
+		if spare := r.CPUS/requiredGain - f.work; s.processes == 2 && spare > 0 {
+			r.SecondMachine.MaxLatencyS = max(0, (spare-f.fixed)/f.trips)
+			r.SecondMachine.MinRNICs = 1 + int(float64(r.RNICs)*(f.fixed+f.trips*r.LatencyS)/spare)
+		}
+	}
+	r.recommendProcesses()
+}
+
+// workerImbalance is the busiest worker's share of a window, relative to the mean.
+const workerImbalance = 1.2
+
+// recommendProcesses picks the fastest choice on this machine if it clearly beats one
+// process with all its workers.
+func (r *Report) recommendProcesses() {
+	alone := r.SetupS + r.Events/r.Rate*min(1, workerImbalance/float64(r.Workers))
+	best := slices.MaxFunc(r.Choices, func(a, b Choice) int { return cmp.Compare(a.Gain, b.Gain) })
+	r.Processes, r.Advice = 1, "one process is best here"
+	switch {
+	case r.Skips:
+		r.Advice += ": it skips periods in which this traffic repeats, and several cannot; the times above exclude that"
+		r.SecondMachine = SecondMachine{}
+	case best.WallS*requiredGain < alone:
+		r.Processes = best.Processes
+		r.Advice = fmt.Sprintf("--processes %d may take %.1f s instead of %.1f s here", best.Processes, best.WallS, alone)
+	case r.Workers > 1:
+		r.Advice += fmt.Sprintf(": about %.2f s with %d workers", alone, r.Workers)
+	}
+}
+
+func (r *Report) formatChoices() string {
+	t := report.NewTable("processes", "cut cables", "islands", "step", "steps", "on this machine", "on machines "+formatLatency(r.LatencyS)+" apart")
+	formatTime := func(seconds, gain float64) string {
+		if seconds == 0 {
+			return "too few cores"
+		}
+		return fmt.Sprintf("%.2f s (%.2fx)", seconds, gain)
+	}
+	for _, c := range r.Choices {
+		step, steps := "-", "-"
+		if c.Processes > 1 {
+			step, steps = fmt.Sprint(c.StepNS), fmt.Sprintf("%.0f", c.Steps)
+		}
+		t.AppendRow([]any{c.Processes, c.Cut, c.Islands, step, steps, formatTime(c.WallS, c.Gain), formatTime(c.ClusterWallS, c.ClusterGain)})
+	}
+	return "\nestimated wall time and gain with one worker per process:\n" + t.Render() + "\n"
+}
+
+func (r *Report) describeSecondMachine() string {
+	m := r.SecondMachine
+	size := fmt.Sprintf("at %s, this shape and traffic need about %d RNICs", formatLatency(r.LatencyS), m.MinRNICs)
+	switch {
+	case r.Skips || r.FastForward != nil:
+		return "a second one would force the run to simulate every frame"
+	case len(r.Choices) == 1:
+		return "a second one would be idle, because a rack is not divided"
+	case m.MinRNICs == 0:
+		return "a second one does not pay at any size or latency: the traffic is too short or uneven, or too much crosses the cut"
+	case m.MaxLatencyS == 0:
+		return "a second one does not pay at this size; " + size
+	}
+	return fmt.Sprintf("a second one pays (%.2fx or more) up to %s of latency; %s", requiredGain, formatLatency(m.MaxLatencyS), size)
+}
+
+func formatLatency(seconds float64) string {
+	switch {
+	case seconds < 1e-3:
+		return fmt.Sprintf("%.0fus", seconds*1e6)
+	case seconds < 0.01:
+		return fmt.Sprintf("%.1fms", seconds*1e3)
+	}
+	return fmt.Sprintf("%.0fms", seconds*1e3)
+}
