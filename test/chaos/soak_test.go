@@ -123,7 +123,7 @@ func (s *soak) metQuota(span time.Duration) bool {
 
 // paceFor returns the pace at which a run takes the given wall time.
 func paceFor(r *result.Result, wall time.Duration) ledger.Pace {
-	return ledger.Pace{Num: int64(r.VirtualNS), Den: wall.Nanoseconds()}
+	return ledger.Pace{Num: int64(r.VirtualNS) / int64(clock.Nanosecond), Den: wall.Nanoseconds()}
 }
 
 // upgradeDuringRun replaces one process after another with another executable,
@@ -164,7 +164,7 @@ func (s *soak) disruptRun(p *plan.Plan, want *result.Result) {
 	// ended, and checkResult notices any other failure.
 	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(s.randomTime(1500 * time.Millisecond)) {
 		if mode == "stepped" {
-			_, _ = s.c.Step(within(s.t, patience), clock.Duration(want.VirtualNS/10)*clock.Nanosecond)
+			_, _ = s.c.Step(within(s.t, patience), clock.Duration(want.VirtualNS/10))
 			time.Sleep(s.randomTime(100 * time.Millisecond))
 		}
 		if s.during("the run is placed", func(r *coord.RunStatus) bool { return r.Phase != ledger.Placing }).Phase.Over() {
