@@ -115,7 +115,7 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (*remote.Outcome, error) 
 	}
 	return run.Collect(running, remote.CollectOptions{
 		Observer: observer, Live: !o.Observe.None(), Splits: o.Observe.Files, Progress: o.Progress,
-		Ended: cluster.local.Over(spec.ID), Blobs: cluster.local.Blobs(),
+		Ended: cluster.local.Over(spec.ID), Blobs: cluster.local.Blobs(), NoSpareCore: cluster.members*max(1, o.Workers) >= sim.UsableCores(),
 	})
 }
 

@@ -41,6 +41,8 @@ type CollectOptions struct {
 	Ended    <-chan struct{}        // signals the end sooner than polling does; may be nil
 	// Blobs, if set, is a store of the cluster that this process can read directly.
 	Blobs blob.Store
+	// NoSpareCore means that the run occupies this machine, so the lints wait for its end.
+	NoSpareCore bool
 }
 
 // Outcome is a collected run. Its expectations have not been judged.
@@ -67,7 +69,9 @@ func (r *Run) Collect(ctx context.Context, options CollectOptions) (*Outcome, er
 	defer options.Observer.Close()
 	c := &collector{CollectOptions: options, run: r}
 	r.blobs = options.Blobs
-	c.annotate = sim.StartAnnotating(r.submitted)
+	if !options.NoSpareCore {
+		c.annotate = sim.StartAnnotating(r.submitted)
+	}
 	pollCtx, stopPolling := context.WithCancel(ctx)
 	var poller sync.WaitGroup
 	if options.Live {
@@ -105,10 +109,10 @@ func (r *Run) Collect(ctx context.Context, options CollectOptions) (*Outcome, er
 type collector struct {
 	CollectOptions
 	run         *Run
-	merger      *emu.Merger // nil until the number of slots is known
-	lastSampled time.Time   // when the observer last received counters
-	annotate    func(*result.Result, *plan.Plan)
-	finalSample *counters.Snapshot // held back until the result gives its time
+	merger      *emu.Merger                      // nil until the number of slots is known
+	lastSampled time.Time                        // when the observer last received counters
+	annotate    func(*result.Result, *plan.Plan) // nil until the lints have started
+	finalSample *counters.Snapshot               // held back until the result gives its time
 }
 
 // feedObserver passes new log entries to the observer.
@@ -170,6 +174,9 @@ func (c *collector) assembleOutcome(ctx context.Context) (*Outcome, error) {
 	entry, err := c.run.client.Run(ctx, c.run.ID)
 	if err != nil {
 		return nil, err
+	}
+	if c.annotate == nil {
+		c.annotate = sim.StartAnnotating(c.run.submitted)
 	}
 	o := &Outcome{Plan: c.run.plan, observer: c.Observer}
 	merge := c.mergeInterim

@@ -19,7 +19,6 @@ import (
 	"github.com/rocemu/rocemu/report"
 	"github.com/rocemu/rocemu/report/counters"
 	"github.com/rocemu/rocemu/report/result"
-	"github.com/rocemu/rocemu/sim"
 	"github.com/rocemu/rocemu/telemetry/chain"
 	"github.com/rocemu/rocemu/telemetry/observe"
 	"github.com/rocemu/rocemu/telemetry/qpstory"
@@ -213,7 +212,7 @@ func (r *Run) ResultDir(ctx context.Context, scratch string) (string, error) {
 			return "", err
 		}
 		defer observer.Close()
-		c := &collector{run: r, annotate: sim.Annotate, CollectOptions: CollectOptions{Observer: observer, Splits: true}}
+		c := &collector{run: r, CollectOptions: CollectOptions{Observer: observer, Splits: true}}
 		outcome, err := c.assembleOutcome(ctx)
 		if err != nil {
 			return "", err

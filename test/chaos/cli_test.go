@@ -43,7 +43,7 @@ func emuctl(t testing.TB) string {
 
 // run runs an example with `emuctl run --out` and returns the exit code. With 0
 // processes it omits --processes.
-func (f fabric) run(t testing.TB, processes int, dir string, while func(*exec.Cmd)) int {
+func (f fabric) run(t testing.TB, processes int, dir string, while func(*exec.Cmd), flags ...string) int {
 	t.Helper()
 	args := []string{"run", filepath.Join("..", "..", "examples", f.file), "--out", dir}
 	for _, s := range f.sets {
@@ -52,7 +52,7 @@ func (f fabric) run(t testing.TB, processes int, dir string, while func(*exec.Cm
 	if processes > 0 {
 		args = append(args, "--processes", fmt.Sprint(processes))
 	}
-	c := exec.CommandContext(within(t, runLimit), emuctl(t), args...)
+	c := exec.CommandContext(within(t, runLimit), emuctl(t), append(args, flags...)...)
 	c.Env = append(os.Environ(), "EMUD_PROGRAM="+emud(t), "ROCEMU_CONTEXTS="+filepath.Join(t.TempDir(), "contexts"))
 	var out bytes.Buffer
 	c.Stdout, c.Stderr = &out, &out

@@ -90,7 +90,7 @@ func TestBrokenDeadlockAfterKill(t *testing.T) {
 			killed = l[1]
 			_ = syscall.Kill(killed, syscall.SIGKILL)
 		}
-	})
+	}, "--transport", "nats")
 	if r := resultIn(t, dir); code != 0 || killed == 0 || r.Engine.Generations < 2 {
 		t.Errorf("exit code %d, process %d killed, %d generations", code, killed, r.Engine.Generations)
 	}

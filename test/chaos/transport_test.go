@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"syscall"
 	"testing"
 
 	"github.com/rocemu/rocemu/sim/sizing"
@@ -49,4 +50,21 @@ func TestTransports(t *testing.T) {
 	if left, _ := os.ReadDir(temp); len(left) > 0 {
 		t.Errorf("files were left behind: %v", left)
 	}
+}
+
+// A killed process replays through NATS, and then returns to shared memory.
+func TestKillWithSharedMemory(t *testing.T) {
+	skipUnlessChaos(t)
+	f, one, dir := fabric{file: thin.file, sets: []string{"run.until=200ms"}}, t.TempDir(), t.TempDir()
+	f.run(t, 0, one, nil)
+	code := f.run(t, 5, dir, func(c *exec.Cmd) {
+		wellUnderWay(t, c.Env)
+		if err := syscall.Kill(emudsOf(c)[0], syscall.SIGKILL); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if n := resultIn(t, dir).Engine.Generations; code != 0 || n < 2 {
+		t.Errorf("exit code %d, %d generations", code, n)
+	}
+	sameDir(t, dir, one)
 }
