@@ -55,7 +55,7 @@ func TestTransports(t *testing.T) {
 // A killed process replays through NATS, and then returns to shared memory.
 func TestKillWithSharedMemory(t *testing.T) {
 	skipUnlessChaos(t)
-	f, one, dir := fabric{file: thin.file, sets: []string{"run.until=200ms"}}, t.TempDir(), t.TempDir()
+	f, one, dir := fabric{file: thin.file, sets: []string{"run.until=120ms"}}, t.TempDir(), t.TempDir()
 	f.run(t, 0, one, nil)
 	code := f.run(t, 5, dir, func(c *exec.Cmd) {
 		wellUnderWay(t, c.Env)
