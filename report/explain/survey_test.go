@@ -136,8 +136,11 @@ func checkFasterAlone(t *testing.T, label string, f *flow) {
 	if f.scope == slowestRequest {
 		took = alone.row.Slowest
 	}
-	// Alone, it can meet a fault that hit another flow before.
-	if alone.countRecords(record.FaultHit) <= f.countRecords(record.FaultHit) && took > f.took-f.excessTime()/4 {
+	// Alone, it can meet a fault that hit another flow before, or lose its last packet
+	// to one and wait for a timeout.
+	hits := alone.countRecords(record.FaultHit)
+	unluckier := hits > f.countRecords(record.FaultHit) || hits > 0 && alone.countRecords(record.Timeout) > f.countRecords(record.Timeout)
+	if !unluckier && took > f.took-f.excessTime()/4 {
 		story := diagnoseFlow(f).flowStory()
 		t.Errorf("%s: alone it still takes %v: %s", label, took, story.String())
 	}
