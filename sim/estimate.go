@@ -18,8 +18,8 @@ const (
 	memQP       = 2_200
 	memFlow     = 500
 	memRequest  = 110 // per request whose completion is kept individually
-	memTask     = 170
-	memTaskSpec = 180 // per task of a graph that differs from the previous RNIC's
+	memTask     = 100
+	memTaskSpec = 250 // per task of a graph that differs from the previous RNIC's
 	memTaskRun  = 60  // per timed run of a task
 	memReadings = 600 // per flow, with run.fast_forward
 )
@@ -88,7 +88,7 @@ func Foresee(p *plan.Plan) Estimate {
 	// Demands are computed again rather than stored: there can be millions.
 	requests, least, most := make([]float64, len(p.RNICs)), []float64(nil), []float64(nil)
 	if model := newReuseModel(p); model != nil {
-		e.Simulated = new([2]float64)
+		e.Simulated, e.Memory = new([2]float64), model.EstimateMemory()
 		least, most = model.Forecast()
 	}
 	for i := range p.Flows {
@@ -207,7 +207,7 @@ func (e *Estimate) estimateMemory(p *plan.Plan, requests []float64) {
 	for _, n := range requests {
 		e.KeptRequests += min(n, limit)
 	}
-	e.Memory = memBase + runningBytes(p, nil) + int64(e.KeptRequests)*memRequest
+	e.Memory += memBase + runningBytes(p, nil) + int64(e.KeptRequests)*memRequest
 	var previous *plan.Task
 	if p.Run.FastForward > 0 {
 		e.Memory += int64(len(p.Flows)) * memReadings

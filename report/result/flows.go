@@ -170,7 +170,7 @@ func (d *Detail) addFolded(p *Part, acc []lineTotals) {
 		if x.Spans.Hi == 0 && x.Spans.Lo < uint64(busy) {
 			busy = clock.Duration(x.Spans.Lo) // exact unless requests overlapped
 		}
-		a.busy += cmp.Or(x.busy, busy)
+		a.busy += cmp.Or(x.Busy, busy)
 		if x.Spans.Max > a.slowest {
 			a.slowest, a.slowestAt = x.Spans.Max, clock.Never
 		}

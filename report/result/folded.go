@@ -25,7 +25,7 @@ type Folded struct {
 	Statuses  [roce.NumStatuses]int64
 	Spans     Spans // completion times of successful requests that started after the warm-up
 
-	busy clock.Duration // see FoldBusy
+	Busy clock.Duration // see FoldBusy
 }
 
 // FoldedLatencies summarises the latencies of one flow beyond [KeptSamples].
@@ -63,10 +63,10 @@ func (s *Samples) Fold(flow int32, start, end clock.Time, st roce.Status, timed 
 
 // FoldBusy counts n successful requests that kept a flow busy from start to end, and
 // returns the summary for their durations. Unlike Fold, it may alternate with Add. The
-// busy time is not serialised.
+// busy time is not part of a snapshot.
 func (s *Samples) FoldBusy(flow int32, start, end clock.Time, n int64) *Folded {
 	f := s.Extend(flow, start, start)
-	f.busy += max(end.Sub(f.Last), 0)
+	f.Busy += max(end.Sub(f.Last), 0)
 	f.Last = max(f.Last, end)
 	f.Statuses[roce.Success] += n
 	return f

@@ -240,3 +240,9 @@ func (m *Model) Forecast() (least, most []float64) {
 	}
 	return least, most
 }
+
+// EstimateMemory returns the typical size in bytes of the outcomes that a run stores.
+func (m *Model) EstimateMemory() int64 {
+	const bytesPerFlow = 1000
+	return bytesPerFlow * int64(min(len(m.flows)*maxOutcomes, maxStoredFlows))
+}

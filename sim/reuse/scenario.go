@@ -14,7 +14,7 @@ const (
 	maxOutcomes        = 64      // per scenario; new ones replace the oldest
 	maxScenarios       = 128     // per shape and start
 	maxChanges         = 256     // in a script; a longer one will not recur
-	maxStoredFlows     = 1 << 19 // over all outcomes, at about 1 KB each
+	maxStoredFlows     = 1 << 19 // over all outcomes
 	maxFlowsPerOutcome = maxStoredFlows / (minOutcomes + 1)
 )
 

@@ -9,7 +9,7 @@ import (
 
 // replaySeconds is the CPU time to replay one flow's part in a call on the reference
 // machine, including the tasks and windows around it.
-const replaySeconds = 12e-6
+const replaySeconds = 25e-6
 
 // FastForward predicts the effect of run.fast_forward. The ranges are absent unless
 // calls can be replayed. Their upper ends apply if no contention ever repeats.
