@@ -27,7 +27,6 @@ type pool struct {
 
 	// The current visit.
 	visit         visit
-	phases        phases
 	units         taskSet
 	transit       taskSet
 	nextSatellite []paddedCounter // for each unit, its first unclaimed satellite

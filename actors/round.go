@@ -24,14 +24,6 @@ type visit struct {
 	others interval // for satellites and transit devices; one window ahead of hubs
 }
 
-// phases selects the parts of a visit to run.
-type phases uint8
-
-const (
-	unitPhase    phases = 1 << iota // hubs and their satellites
-	transitPhase                    // transit devices
-)
-
 // minRound is the smallest Stride that enables rounds.
 const minRound = 4
 
@@ -77,7 +69,7 @@ func (e *Engine) runRound(start, end clock.Time) {
 	w := e.cfg.Window
 	e.exclusive = true
 	// The first visit only gives the other devices their lead over the hubs.
-	e.runVisit(visit{hubs: interval{start, start}, others: interval{start, min(start.Add(w), end)}}, unitPhase|transitPhase)
+	e.runVisit(visit{hubs: interval{start, start}, others: interval{start, min(start.Add(w), end)}})
 	for t := start; t < end; t = t.Add(2 * w) {
 		if t > start && e.shouldEndRound() {
 			end = min(end, t.Add(w)) // let the hubs catch up
@@ -86,7 +78,7 @@ func (e *Engine) runRound(start, end clock.Time) {
 			hubs:   interval{t, min(t.Add(2*w), end)},
 			others: interval{min(t.Add(w), end), min(t.Add(3*w), end)},
 		}
-		e.runVisit(v, unitPhase|transitPhase)
+		e.runVisit(v)
 	}
 	e.drainAllMailboxes()
 	e.now = end
@@ -134,39 +126,39 @@ func (e *Engine) nothingPending() bool {
 	return noEvents || outstanding == 0 || e.isSlot() // a slot's count is only part of the sum
 }
 
-// runVisit runs the given phases of a visit, in parallel if the previous visit
-// was busy enough.
-func (e *Engine) runVisit(v visit, run phases) {
+// runVisit runs a visit, in parallel if the previous visit was busy enough.
+func (e *Engine) runVisit(v visit) {
 	r, w := e.rounds, &e.workers[0]
-	if run&unitPhase != 0 {
-		r.reverse = !r.reverse
-	}
+	r.reverse = !r.reverse
 	if r.actorsRun >= 2*minParallel && e.enlistWorkers() {
-		e.pool.runVisit(v, run)
+		e.pool.runVisit(v)
 		e.balanceChunks()
 		return
 	}
-	if n := len(r.units); run&unitPhase != 0 {
-		for k := range n {
-			i := visitOrder(k, n, r.reverse)
-			e.runHub(w, i, v.hubs)
-			if k+1 < n {
-				e.prefetchUpcoming(r.units[visitOrder(k+1, n, r.reverse)].hub, v.hubs.end)
-			}
-			e.runSatellites(w, r.units[i].satellites, v.others)
-			e.publishWithinUnit(w, i)
+	n := len(r.units)
+	for k := range n {
+		i := visitOrder(k, n, r.reverse)
+		e.runHub(w, i, v.hubs)
+		if k+1 < n {
+			e.prefetchUpcoming(r.units[visitOrder(k+1, n, r.reverse)].hub, v.hubs.end)
 		}
-		e.publishSent(w)
+		e.runSatellites(w, r.units[i].satellites, v.others)
+		e.publishWithinUnit(w, i)
 	}
-	if n := len(r.transit); run&transitPhase != 0 {
-		for k := range n {
-			if k+1 < n {
-				e.prefetchUpcoming(r.transit[visitOrder(k+1, n, r.reverse)], v.others.end)
-			}
-			e.runDevice(w, r.transit[visitOrder(k, n, r.reverse)], v.others)
+	e.publishSent(w)
+	e.runTransit(v.others)
+}
+
+// runTransit runs the transit devices on one worker.
+func (e *Engine) runTransit(span interval) {
+	r, w, n := e.rounds, &e.workers[0], len(e.rounds.transit)
+	for k := range n {
+		if k+1 < n {
+			e.prefetchUpcoming(r.transit[visitOrder(k+1, n, r.reverse)], span.end)
 		}
-		e.publishSent(w)
+		e.runDevice(w, r.transit[visitOrder(k, n, r.reverse)], span)
 	}
+	e.publishSent(w)
 }
 
 // visitOrder returns the i-th of n indices to process. Every second visit runs in

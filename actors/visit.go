@@ -14,10 +14,10 @@ const (
 	minSatelliteBatch = 2
 )
 
-// runVisit runs the given phases of v on all workers and waits for them.
-func (p *pool) runVisit(v visit, run phases) {
+// runVisit runs v on all workers and waits for them.
+func (p *pool) runVisit(v visit) {
 	e, r := p.engine, p.engine.rounds
-	p.visit, p.phases = v, run
+	p.visit = v
 	firstUse, roundStart := p.nextSatellite == nil, v.hubs.start == v.hubs.end
 	if firstUse {
 		p.nextSatellite = make([]paddedCounter, len(r.units))
@@ -39,35 +39,29 @@ func (p *pool) runVisit(v visit, run phases) {
 func (p *pool) workOnVisit(id int) {
 	e, r, w := p.engine, p.engine.rounds, &p.engine.workers[id]
 	postponed := -1 // the unit whose satellites this worker has postponed
-	if p.phases&unitPhase != 0 {
-		for i, ok := p.units.claimTask(id); ok; i, ok = p.units.claimTask(id) {
-			p.runHub(w, i)
-			postponed = i
-			if next, ok := p.units.peekTask(id); ok {
-				e.prefetchUpcoming(r.units[next].hub, p.visit.hubs.end)
-				p.finishUnit(w, i)
-			}
-		}
-		p.awaitHubs(id, postponed)
-	}
-	if p.phases&transitPhase != 0 {
-		for i, ok := p.transit.claimTask(id); ok; i, ok = p.transit.claimTask(id) {
-			if next, ok := p.transit.peekTask(id); ok {
-				e.prefetchUpcoming(r.transit[next], p.visit.others.end)
-			}
-			p.runTransit(w, i)
-		}
-		if postponed >= 0 {
-			p.finishUnit(w, postponed)
-		}
-		for i, ok := p.transit.stealTask(id); ok; i, ok = p.transit.stealTask(id) {
-			p.runTransit(w, i)
-		}
-	}
-	if p.phases&unitPhase != 0 {
-		for i := range r.units {
+	for i, ok := p.units.claimTask(id); ok; i, ok = p.units.claimTask(id) {
+		p.runHub(w, i)
+		postponed = i
+		if next, ok := p.units.peekTask(id); ok {
+			e.prefetchUpcoming(r.units[next].hub, p.visit.hubs.end)
 			p.finishUnit(w, i)
 		}
+	}
+	p.awaitHubs(id, postponed)
+	for i, ok := p.transit.claimTask(id); ok; i, ok = p.transit.claimTask(id) {
+		if next, ok := p.transit.peekTask(id); ok {
+			e.prefetchUpcoming(r.transit[next], p.visit.others.end)
+		}
+		p.runTransit(w, i)
+	}
+	if postponed >= 0 {
+		p.finishUnit(w, postponed)
+	}
+	for i, ok := p.transit.stealTask(id); ok; i, ok = p.transit.stealTask(id) {
+		p.runTransit(w, i)
+	}
+	for i := range r.units {
+		p.finishUnit(w, i)
 	}
 }
 

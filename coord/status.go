@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rocemu/rocemu/actors"
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/coord/access"
 	"github.com/rocemu/rocemu/coord/health"
@@ -60,11 +61,12 @@ type RunStatus struct {
 	StopAt  clock.Time     `json:"stop_ps"`
 	Faults  []ledger.Fault `json:"faults,omitempty"`
 
-	Checkpoint clock.Time   `json:"checkpoint_ps"` // boundary of the last committed one
-	Moves      int          `json:"moves"`
-	Slots      []SlotStatus `json:"slots,omitempty"`
-	Digest     string       `json:"digest,omitempty"` // set once the run has ended
-	Work       *slot.Work   `json:"work,omitempty"`   // nil until all slots have reported
+	Checkpoint clock.Time      `json:"checkpoint_ps"` // boundary of the last committed one
+	Moves      int             `json:"moves"`
+	Slots      []SlotStatus    `json:"slots,omitempty"`
+	Division   actors.Division `json:"division,omitzero"` // as placed; live faults and programs may join its islands
+	Digest     string          `json:"digest,omitempty"`  // set once the run has ended
+	Work       *slot.Work      `json:"work,omitempty"`    // nil until all slots have reported
 }
 
 // Describe returns State for people to read. For an idle run it adds whether
@@ -164,7 +166,7 @@ func (n *Node) runStatus(state *ledger.State, run *ledger.Run, quorum bool) *Run
 	s := &RunStatus{
 		ID: run.Spec.ID, Name: run.Spec.Files[0].Name, Phase: run.Phase, HasPrograms: run.HasPrograms, State: string(run.Phase), Why: run.Why,
 		Virtual: frontier.Now, Windows: frontier.Window, Grant: run.Grant, Pace: run.Pace, StopAt: run.StopAt,
-		User: run.Spec.User, ModelVersion: run.Spec.ModelVersion, Moves: run.Moves, Slots: n.slotStatuses(run),
+		User: run.Spec.User, ModelVersion: run.Spec.ModelVersion, Moves: run.Moves, Division: run.Division, Slots: n.slotStatuses(run),
 	}
 	s.Work = sumWork(s.Slots)
 	if len(run.Checkpoints) > 0 {

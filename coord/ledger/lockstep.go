@@ -19,10 +19,10 @@ type Lockstep struct {
 const maxLockstep = 10_000
 
 func (r *Run) addLockstep(from, to clock.Time) {
-	if len(r.Lockstep) == maxLockstep {
-		from, to = r.Grant, clock.Never
-	}
-	if x := (Lockstep{from, to}); len(r.Lockstep) <= maxLockstep && !slices.Contains(r.Lockstep, x) {
+	switch x := (Lockstep{from, to}); {
+	case len(r.Lockstep) == maxLockstep || len(r.Lockstep) > maxLockstep && r.Grant < r.Lockstep[maxLockstep].From:
+		r.Lockstep = append(slices.Clip(r.Lockstep[:maxLockstep]), Lockstep{r.Grant, clock.Never})
+	case len(r.Lockstep) < maxLockstep && !slices.Contains(r.Lockstep, x):
 		r.Lockstep = append(r.Lockstep, x)
 	}
 }

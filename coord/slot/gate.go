@@ -58,7 +58,10 @@ func (g *gate) Await(ctx context.Context, e *actors.Engine, start, limit clock.T
 		if err := g.refreshRun(); err != nil {
 			return 0, err
 		}
-		end := min(limit, max(g.nextCommand(e.Now()), start.Add(g.run.Window)))
+		end := limit
+		if firstEnd := start.Add(g.run.Window); firstEnd < limit {
+			end = min(limit, max(g.nextCommand(e.Now()), firstEnd))
+		}
 		// Future commands take effect at or after the grant, so they cannot
 		// precede a fault or a stop within it.
 		grant, want := g.run.Grant, end
