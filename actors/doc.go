@@ -53,8 +53,9 @@
 // Within a process, a pool of workers runs actors in parallel (pool.go for a
 // window, visit.go for a round). When a fabric spans several processes, each has
 // an engine. A [Carrier] exchanges their frames, and a [Gate] keeps them from
-// running past the time that the control plane has granted. The methods of an
-// Engine must be called from one goroutine.
+// running past the time that the control plane has granted. Between two
+// exchanges, an engine runs as many windows as the cables to the others allow
+// (stretch.go). The methods of an Engine must be called from one goroutine.
 //
 // Start reading at [Actor], then [Engine.Step].
 package actors

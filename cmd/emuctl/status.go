@@ -69,6 +69,13 @@ func (a *app) showStatus(s *coord.Status) error {
 		if r.StopAt != clock.Never {
 			fmt.Fprintf(w, "stops at\t%v\n", r.StopAt)
 		}
+		if d := &r.Division; d.Cables > 0 {
+			fmt.Fprintf(w, "cut\t%d cables, steps of %v", d.Cables, d.Step)
+			if d.IsApartAt(0) {
+				fmt.Fprintf(w, "; placed as %d islands that run apart for up to %v", len(d.Islands), d.Stretch)
+			}
+			fmt.Fprintln(w)
+		}
 		fmt.Fprintf(w, "checkpoint\t%v\nmoves\t%d\n", r.Checkpoint, r.Moves)
 		if r.Digest != "" {
 			fmt.Fprintf(w, "digest\t%s\n", r.Digest)

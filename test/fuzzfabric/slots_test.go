@@ -23,6 +23,9 @@ func TestSlots(t *testing.T) {
 		if err != nil {
 			continue
 		}
+		if seed%7 == 0 { // shorter than a stretch
+			p.Run.Stall = 30 * clock.Microsecond
+		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			alone := buildEngine(t, p, nil)
 			want, err := alone.Run(t.Context())

@@ -215,6 +215,23 @@ grep 'is lost' server.log
 replays out`, "rdma-ping-29", "is lost")
 }
 
+// Programs can start while islands are busy, and can then talk between them.
+func TestProgramsJoinIslands(t *testing.T) {
+	runScript(t, `
+echo '{run: {until: stopped}, topology: {pods: 2, cores: 2, spines: 1, leaves: 1, servers: 3, cross_pod_rdma: lossy},
+  workload: [{name: w, from: rnic2, to: rnic3, verb: write, size: 1KB, count: 100000000, window: 1}]}' >c.yaml
+emuctl run c.yaml --processes 2 -o out >server.log 2>&1 &
+fabric=$!
+await sh -c 'emuctl status | grep "window [1-9][0-9][0-9]"'
+emuctl exec --on rnic4 --wait-for rnic1,rnic4 -- rping -s -V -C 3 &
+await pgrep -P $! rping
+emuctl exec --on rnic1 -- rping -c -a rnic4 -V -v -C 3
+wait $!
+emuctl stop; wait $fabric || true
+grep islands server.log
+replays out`, "rdma-ping-2", "in 2 islands")
+}
+
 func TestMPI(t *testing.T) {
 	need.Tool(t, "mpicc", "libopenmpi-dev")
 	runScript(t, `
