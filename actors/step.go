@@ -152,6 +152,9 @@ func (e *Engine) executeStep(ctx context.Context, start, limit clock.Time) error
 	if e.Cut > start {
 		limit = min(limit, e.Cut)
 	}
+	if e.cfg.Stall > 0 && !e.cfg.Live { // a request that is not yet posted may stall
+		limit = min(limit, start.Add(e.cfg.Stall))
+	}
 	limit = e.clampToHold(limit)
 	if e.isSlot() {
 		if e.Gate == nil {

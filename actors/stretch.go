@@ -58,8 +58,6 @@ func (e *Engine) chooseStretchEnd(s *Summary, limit clock.Time) clock.Time {
 	}
 	if e.cfg.Live { // IdleAt needs the time of each fault
 		end = min(end, s.NextFault)
-	} else if e.cfg.Stall > 0 { // a request that is not yet posted may stall
-		end = min(end, start.Add(e.cfg.Stall))
 	}
 	if s.Programs || s.NextWork == clock.Never {
 		end = start

@@ -3,9 +3,12 @@ package chaos
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/coord/ledger"
@@ -81,4 +84,13 @@ func TestKillInIslands(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestIslandsFromTheCommandLine(t *testing.T) {
+	bin, daemon := filepath.Dir(emuctl(t)), emud(t)
+	testscript.Run(t, testscript.Params{Files: []string{"testdata/islands.txtar"}, Setup: func(env *testscript.Env) error {
+		env.Setenv("PATH", bin+":"+env.Getenv("PATH"))
+		env.Setenv("EMUD_PROGRAM", daemon)
+		return nil
+	}})
 }
