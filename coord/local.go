@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -144,11 +145,21 @@ func (l *Local) startServer() error {
 	if err != nil {
 		return err
 	}
-	if l.server, err = natsbus.StartServer(natsbus.ServerOptions{Name: "local", Members: []string{member}, People: []string{user}}); err != nil {
+	if l.server, err = natsbus.StartServer(natsbus.ServerOptions{Name: "local", Host: findLoopback(), Members: []string{member}, People: []string{user}}); err != nil {
 		return err
 	}
 	l.URL = l.server.ClientURL()
 	return nil
+}
+
+// findLoopback returns 127.0.0.1, or ::1 on a machine without IPv4.
+func findLoopback() string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return "::1"
+	}
+	l.Close()
+	return "127.0.0.1"
 }
 
 func (l *Local) memberSeed() string { return filepath.Join(l.Dir, pki.MemberSeed) }
@@ -175,7 +186,7 @@ func (l *Local) startCoordinator(ctx context.Context) error {
 	n, err := NewNode(ctx, Config{
 		Name: "local", Data: filepath.Join(l.Dir, "local"), Coordinator: true, NoSlots: !l.opts.InProcess, Expect: 1, Model: l.opts.Model, Log: l.opts.Log.Named("local"),
 		Silence: l.opts.Silence, Workers: l.opts.Workers, Dialer: natsbus.Dialer{URL: l.URL, Seed: l.memberSeed(), Wait: 5 * time.Second},
-		Shared: l.sharedDir(), Ephemeral: true,
+		Shared: l.sharedDir(), Ephemeral: true, RaftAddr: net.JoinHostPort(findLoopback(), "0"),
 		// A sole voter cannot lose its lease, and checking it often wastes CPU.
 		Timing: Timing{Heartbeat: time.Second, Lease: time.Second / 2, Commit: DefaultTiming.Commit},
 	})

@@ -57,6 +57,17 @@ func newBudget(pl *plan.Plan) (*budget, error) {
 	return b, nil
 }
 
+// CheckUsableMemory returns an error if the devices of p alone are estimated to
+// exceed [UsableMemory]. The kernel may then kill the process before the run can
+// stop by itself. The estimate includes garbage, so the run may also succeed.
+func CheckUsableMemory(p *plan.Plan) error {
+	if need, usable := memBase+runningBytes(p, nil), UsableMemory(); usable > 0 && need > usable {
+		return fmt.Errorf("%s needs an estimated %s of memory, but only %s are usable here; if the kernel kills the run (exit code 137), "+
+			"raise the container's limit or make the fabric smaller", p.Name, result.Bytes(need), result.Bytes(usable))
+	}
+	return nil
+}
+
 // adjustProcessLimit adds the budget to the process limit (sign 1) or removes it (sign -1),
 // and updates the runtime's memory limit.
 func (b *budget) adjustProcessLimit(sign int) {

@@ -116,6 +116,9 @@ func (a *app) prepareRun(ctx context.Context, files []string, f *runFlags) (*loa
 	for _, w := range l.warnings {
 		fmt.Fprintln(a.err, "warning:", w)
 	}
+	if err := sim.CheckUsableMemory(l.plan); err != nil {
+		fmt.Fprintln(a.err, "warning:", err)
+	}
 	a.printNote(topology.DescribeUnverified(l.plan))
 	l.plan.Run.ListAll = f.Requests
 	if err := f.chooseMode(l.plan); err != nil || f.Chaos == nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/rocemu/rocemu/actors/snap"
+	"github.com/rocemu/rocemu/report/result"
 	"github.com/rocemu/rocemu/sim"
 	"github.com/rocemu/rocemu/topology"
 )
@@ -15,7 +16,8 @@ import (
 var update = flag.Bool("update", false, "record the fingerprint of a new model version")
 
 // Builds of one model version continue each other's runs, so they must agree on
-// plans, digests and device state. A recorded fingerprint is never rewritten.
+// plans, digests, device state and the encoding of results. A recorded fingerprint
+// is never rewritten.
 func TestModelVersionCoversBehaviour(t *testing.T) {
 	p, _, err := topology.ParseBytes("lossy.yaml", []byte(lossy))
 	if err != nil {
@@ -30,7 +32,11 @@ func TestModelVersionCoversBehaviour(t *testing.T) {
 	for _, d := range fabric.Engine.Local() {
 		fabric.Engine.SnapshotDevice(d, &state)
 	}
-	got := fmt.Sprintf("plan %x\ndigest %s\nstate %x\n", p.Hash, r.Digest, sha256.Sum256(state.B))
+	parts, err := result.EncodeParts(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := fmt.Sprintf("plan %x\ndigest %s\nstate %x\nparts %x\n", p.Hash, r.Digest, sha256.Sum256(state.B), parts)
 	path := fmt.Sprintf("testdata/model-%d.txt", sim.ModelVersion)
 	want, err := os.ReadFile(path)
 	if err != nil && *update {

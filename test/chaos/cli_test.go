@@ -127,3 +127,15 @@ func resultIn(t *testing.T, dir string) *result.Result {
 	}
 	return &r
 }
+
+func TestProcessesWithoutIPv4(t *testing.T) {
+	const setup = "ip link set lo up && ip address delete 127.0.0.1/8 dev lo && ip -6 route get ::1"
+	if out, err := exec.Command("unshare", "-n", "sh", "-c", setup).CombinedOutput(); err != nil {
+		t.Skipf("needs network namespaces and IPv6: %v: %s", err, out)
+	}
+	c := exec.CommandContext(within(t, patience), "unshare", "-n", "sh", "-c", setup+` && exec "$0" run ../../examples/two-racks.yaml --processes 2`, emuctl(t))
+	c.Env = append(os.Environ(), "ROCEMU_CONTEXTS="+filepath.Join(t.TempDir(), "contexts"))
+	if out, err := c.CombinedOutput(); err != nil || !strings.Contains(string(out), alone(t, fabric{file: "two-racks.yaml"}.plan(t)).Digest) {
+		t.Errorf("%v: %s", err, out)
+	}
+}

@@ -3,11 +3,13 @@
 package compose
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -204,6 +206,19 @@ workload:
 		_, err := p.try("up", "-d")
 		if s := p.emuctl("status"); (err != nil) != (edited == "schema: 0") || !strings.Contains(s, "edited.yaml") {
 			t.Errorf("up with %.30q: %v\n%s", edited, err, s)
+		}
+	}
+}
+
+// A fabric that does not fit its container is not killed without a word.
+func TestMemoryLimit(t *testing.T) {
+	engine(t)
+	examples, _ := filepath.Abs(root + "/examples")
+	for _, verb := range []string{"plan", "run"} {
+		out, _ := exec.Command("docker", "run", "--rm", "--memory", "64m", "--volume", examples+":/examples:ro", "--entrypoint", "emuctl",
+			cmp.Or(os.Getenv("ROCEMU_IMAGE"), "rocemu/emud:dev"), verb, "/examples/pod-3072.yaml").CombinedOutput()
+		if !strings.Contains(string(out), "MB of memory") {
+			t.Errorf("%s: %s", verb, out)
 		}
 	}
 }
