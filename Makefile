@@ -6,7 +6,7 @@ SOAK ?= 1h
 
 SEEDS ?= 5000
 
-.PHONY: generate build test race fuzz chaos soak sim mutants skipping lint bench pgo compose dist images release
+.PHONY: accuracy generate build test race fuzz chaos soak sim mutants skipping lint bench pgo compose dist images release
 
 build:   ; go build -trimpath -o $(BIN)/ ./cmd/...
 test:    ; go test ./...
