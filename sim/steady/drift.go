@@ -47,21 +47,39 @@ func (d *Detector) reachesThreshold(within float64) bool {
 	var queued track
 	for port, last := range d.Readings[Intervals].Ports {
 		var toXOFF, toMarking, lossy track
+		backlogs := 0
 		for i, r := range d.Readings {
 			m := &r.Ports[port]
 			toXOFF[i], toMarking[i], lossy[i] = float64(m.ToXOFF), float64(m.ToMarking), float64(safeLossyBytes-m.Lossy)
 			queued[i] += float64(m.Queued)
+			if m.Queued >= minBacklog {
+				backlogs++
+			}
 		}
 		approaches := func(t *track) bool { return d.runsOut(t, within) && d.isFalling(t) }
 		first := &d.Readings[0].Ports[port]
 		if last.XOFFs-first.XOFFs < minEvents && approaches(&toXOFF) || approaches(&lossy) {
 			return true
 		}
-		if marksMatter && last.Marked-first.Marked < minEvents && (slices.Contains(toMarking[:], 0) || approaches(&toMarking)) {
+		if !marksMatter || last.Marked-first.Marked >= minEvents {
+			continue
+		}
+		if slices.Contains(toMarking[:], 0) || approaches(&toMarking) || backlogs > 1 && d.mayCreep(&toMarking, within) {
 			return true
 		}
 	}
 	return d.runsOut(&queued, within) && d.isFalling(&queued)
+}
+
+// A queue of minBacklog bytes holds more than a few ACKs. Its length changes in steps of
+// up to frameBytes.
+const minBacklog, frameBytes = 512, 4096
+
+// mayCreep reports whether the margin of a busy queue could run out through a growth that
+// is too slow to show as a trend. A few ACKs on a port that is full of data are enough.
+func (d *Detector) mayCreep(margin *track, within float64) bool {
+	early, late := slices.Max(margin[:Intervals/2]), slices.Max(margin[Intervals/2+1:])
+	return (max(early-late, 0)+frameBytes)*within/d.measuredTime() > late
 }
 
 // safeLossyBytes stands in for the limits of a port's lossy buffers, which depend on

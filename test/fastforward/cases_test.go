@@ -101,10 +101,10 @@ func TestUnsuitableRunsStayExact(t *testing.T) {
 }
 
 // In these fabrics the rates are constant at first, while two flows slip out of step (12),
-// marks are rare (27), or a buffer fills up (41).
+// marks are rare (27), a buffer fills up (41), or ACKs overload a port (1047).
 func TestSlowChangesAreNotPostponed(t *testing.T) {
-	for _, seed := range []int{12, 27, 41} {
-		_, text := drawFabric(seed)
+	for _, seed := range []int{12, 27, 41, 1047} {
+		_, text := drawFabric(seed, 0)
 		if e := measureError(t, runFabric(t, text, 1, onePercent), runFabric(t, text, 1)); e > 0.01 {
 			t.Errorf("error %.4f in\n%s", e, text)
 		}
