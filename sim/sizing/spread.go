@@ -20,6 +20,9 @@ const (
 	serialSetup  = 0.35
 	dividedSetup = 1.0
 
+	// Equal work takes unequal time, and each step waits for the slowest process.
+jitter = 1.1
+
 	frameBytes = 32   // of a frame in a batch
 	linkRate   = 10e9 // bits per second between machines
 )
@@ -33,7 +36,7 @@ type transport struct {
 
 var (
 	sharedMemory = transport{hop: 12e-6, message: 5e-6, frame: 50e-9}
-	overNATS     = transport{hop: 120e-6, message: 30e-6, frame: 200e-9}
+	overNATS     = transport{hop: 135e-6, message: 30e-6, frame: 220e-9}
 )
 
 // requiredGain is the predicted speed-up from which more processes are recommended.
@@ -82,7 +85,7 @@ func (r *Report) forecastRun(s *schedule, t transport) forecast {
 	}
 	setup := 2*r.loadS + (r.SetupS-r.loadS)*(serialSetup+dividedSetup/float64(s.processes))
 	return forecast{
-		work:  setup + s.share*r.Events/r.Rate + s.crossing*r.Hops*t.frame,
+		work:  setup + jitter*s.share*r.Events/r.Rate + s.crossing*r.Hops*t.frame,
 		fixed: launchSeconds + trips*t.hop + s.steps*float64(slots-1)*t.message,
 		trips: trips,
 	}
