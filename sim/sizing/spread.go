@@ -21,7 +21,7 @@ const (
 	dividedSetup = 1.0
 
 	// Equal work takes unequal time, and each step waits for the slowest process.
-jitter = 1.1
+	jitter = 1.1
 
 	frameBytes = 32   // of a frame in a batch
 	linkRate   = 10e9 // bits per second between machines
