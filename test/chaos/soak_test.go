@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/coord"
+	"github.com/rocemu/rocemu/coord/emu"
 	"github.com/rocemu/rocemu/coord/ledger"
 	"github.com/rocemu/rocemu/report/result"
 	"github.com/rocemu/rocemu/topology/plan"
@@ -39,14 +40,14 @@ var roomy = fabric{file: "pod.yaml", sets: []string{
 	"topology.servers=64", "workload.replicate.shift=64", "workload.replicate.size=2MB", "expect=[]",
 }}
 
-// soakPlans returns the fabrics of the soak. Two have islands, which a flow joins
+// soakPlans returns the fabrics of the soak. Two have islands, which a fault joins
 // halfway through the second.
 func soakPlans(t *testing.T) []*plan.Plan {
-	const bridge = "workload.+={name: bridge, from: rnic1, to: rnic9, verb: write, size: 2MB, start: 5ms}"
+	const detour = "  - {name: detour, kind: route, target: pod1-spine2, to: rnic5, via: [3, 4], at: 8ms, for: 5us}\n"
 	longer := []string{"workload.long.count=60", "workload.short.count=40"}
 	return []*plan.Plan{
 		planOf(t, "pods.yaml", twoPods, longer...), fabric{file: "pod.yaml"}.plan(t),
-		planOf(t, "pods.yaml", twoPods, append(longer, "name=joining", bridge)...),
+		planOf(t, "pods.yaml", twoPods+detour, append(longer, "name=joining")...),
 		fabric{file: "incast.yaml"}.plan(t), roomy.plan(t), long.plan(t),
 	}
 }
@@ -173,19 +174,19 @@ func (s *soak) disruptRun(p *plan.Plan, want *result.Result) {
 		s.disruptOnce()
 	}
 	_ = s.c.Resume(within(s.t, patience))
-	s.checkResult(id, want)
-}
-
-func (s *soak) checkResult(id string, want *result.Result) {
-	got, run, cost := s.result(id, nil)
-	s.t.Logf("%d slots, %d islands, batch %t, %d moves, digest %s", len(run.Slots), cost.Islands, run.Spec.Batch, run.Moves, got.Digest)
-	if cost.Islands > 1 && run.Moves > 0 && !run.Paced() { // a paced run is in lockstep
+	if cost := s.checkResult(id, want); cost.Islands > 1 && cost.Moves > 0 && mode != "paced" { // a paced run is in lockstep
 		s.done[islandRun]++
 	}
+}
+
+func (s *soak) checkResult(id string, want *result.Result) emu.Cost {
+	got, run, cost := s.result(id, nil)
+	s.t.Logf("%d slots, %d islands, batch %t, %d moves, digest %s", len(run.Slots), cost.Islands, run.Spec.Batch, run.Moves, got.Digest)
 	if same(s.t, got, want); s.t.Failed() {
 		s.t.FailNow()
 	}
 	s.awaitHealth()
+	return cost
 }
 
 // awaitHealth waits for a new heartbeat without problems from every member.
