@@ -210,7 +210,7 @@ func (s *Supervisor) letFinish(k *call) bool {
 		return false
 	}
 	left := k.begin.Add(k.outcome.duration).Sub(s.now)
-	if !k.finishing && left <= k.roundingErrorOf(k.flows[0]) {
+	if !k.finishing && left <= k.outcome.roundingErrorOf(k.flows[0]) {
 		k.finishing = true
 		k.chargeError(left / 2)
 	}
@@ -238,7 +238,7 @@ func (s *Supervisor) needsPackets(k *call) bool {
 		return true
 	}
 	k.proposal = s.chooseOutcome(k)
-	return k.proposal.outcome == nil
+	return k.proposal.outcome == nil || k.outcome == nil && s.expectsFault(k)
 }
 
 // patienceOf returns the time until which the early flows of a call can be held for the

@@ -38,7 +38,17 @@ func (s *Supervisor) scheduleFaults() {
 			start = 0 // the fault counts packets, and replayed requests have none
 		}
 		heap.Push(&s.events, event{at: start, kind: startFault, id: int32(i), block: &block{Fault: f, index: int32(i)}})
+		s.faultTimes = append(s.faultTimes, start)
 	}
+	slices.Sort(s.faultTimes)
+}
+
+// expectsFault reports whether a fault may interrupt the proposed replay of a call whose
+// requests are too few to resume it accurately.
+func (s *Supervisor) expectsFault(k *call) bool {
+	next, _ := slices.BinarySearch(s.faultTimes, s.now)
+	o := k.proposal.outcome
+	return next < len(s.faultTimes) && s.faultTimes[next] < k.begin.Add(o.duration) && o.roundingErrorOf(k.flows[0]) > s.slackOf(k.shape)
 }
 
 func (s *Supervisor) startFault(b *block) {

@@ -83,19 +83,19 @@ func (s *Supervisor) creditProgress(k *call) (cost clock.Duration) {
 			if n := len(tr.milestones); requests > 0 && (n == 0 || tr.milestones[n-1].requests < requests) {
 				tr.milestones = append(tr.milestones, milestone{requests, s.now.Add(t.flow.roundTrip), nearest.rate})
 			}
-			cost = max(cost, k.roundingErrorOf(t.flow))
+			cost = max(cost, k.outcome.roundingErrorOf(t.flow))
 		}
 	}
 	return min(cost, s.now.Sub(k.heldSince))
 }
 
-// roundingErrorOf estimates by how much an interruption of f changes the duration of k.
-func (k *call) roundingErrorOf(f *flow) clock.Duration {
-	perRequest := k.outcome.duration / clock.Duration(f.requests)
+// roundingErrorOf estimates by how much an interruption of f changes the duration of a replay.
+func (o *outcome) roundingErrorOf(f *flow) clock.Duration {
+	perRequest := o.duration / clock.Duration(f.requests)
 	switch {
 	case len(f.spec.Waits) > 1: // it forwards messages, and the pipeline has to refill
 		return perRequest + f.roundTrip/2
-	case len(k.flows) > 1: // the call waits for the flow that was rounded down most
+	case len(o.transfers) > 1: // the call waits for the flow that was rounded down most
 		return perRequest / 2
 	}
 	return perRequest / 4

@@ -60,8 +60,9 @@ type Supervisor struct {
 	component   []*collective // scratch space for findComponent
 	heldCalls   int
 	closedGates int
-	storedFlows int      // over all outcomes
-	countFaults []*block // of the active faults that end after a number of hits
+	storedFlows int          // over all outcomes
+	faultTimes  []clock.Time // when blocks start, ascending
+	countFaults []*block     // of the active faults that end after a number of hits
 }
 
 // Supervise attaches a new supervisor to a fabric that has not run yet. The caller must

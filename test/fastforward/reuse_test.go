@@ -121,6 +121,10 @@ func TestReplayRepeatsContention(t *testing.T) {
 	}
 }
 
+func TestReplayDoesNotSplitASingleRequestAtAFault(t *testing.T) {
+	compareReplay(t, sends+"faults: [rate rnic1:1 to=50Gbps at=9.4ms for=100us]", 2, "workload.job.chunk=4MiB")
+}
+
 func TestReplayYieldsToAnotherJob(t *testing.T) {
 	compareReplay(t, sends+"  - {name: other, collective: send, from: [rnic3, rnic5], size: 4MiB, count: 5, start: 9.3ms}\n", 2, "rnics.all.congestion=none")
 }
