@@ -34,3 +34,16 @@ func TestContainerCPULimits(t *testing.T) {
 		}
 	}
 }
+
+func TestLoadOfTheMachine(t *testing.T) {
+	linux := fstest.MapFS{
+		"proc/stat":    {Data: []byte("cpu  9 0 4 70\ncpu0 5 0 2 35\ncpu1 4 0 2 35\nintr 12\n")},
+		"proc/loadavg": {Data: []byte("12.53 7.49 3.89 10/222 3219\n")},
+	}
+	if threads, cores := countRunnable(linux), countCores(linux); threads != 10 || cores != 2 {
+		t.Errorf("got %d threads on %d cores, want 10 on 2", threads, cores)
+	}
+	if other := (fstest.MapFS{}); countRunnable(other) >= countCores(other) {
+		t.Error("a machine without /proc counts as crowded")
+	}
+}

@@ -2,9 +2,12 @@ package sim
 
 import (
 	"cmp"
+	"fmt"
+	"io/fs"
 	"math"
 	"os"
 	"runtime"
+	"strings"
 	"sync"
 	"time"
 
@@ -43,10 +46,29 @@ func (f *Fabric) GovernWorkers() {
 		if elapsed := time.Since(since); elapsed >= governor.SampleTime {
 			events := f.Engine.Totals().Events
 			if !since.IsZero() {
-				g.Observe(governor.Sample{Events: events - before, Elapsed: elapsed})
+				crowded := g.Workers() < f.Engine.Workers() && countRunnable(os.DirFS("/")) >= machineCores()
+				g.Observe(governor.Sample{Events: events - before, Elapsed: elapsed, Crowded: crowded})
 			}
 			since, before = time.Now(), events
 		}
 		return g.Workers()
 	}
+}
+
+var machineCores = sync.OnceValue(func() int { return countCores(os.DirFS("/")) })
+
+// countCores returns the number of cores of the machine, including those that this
+// process may not use, or math.MaxInt if that is unknown.
+func countCores(root fs.FS) int {
+	return cmp.Or(strings.Count(readExisting(root, "proc", "stat"), "\ncpu"), math.MaxInt)
+}
+
+// countRunnable returns the number of threads on the machine that are running or waiting
+// for a core, or 0 if that is unknown.
+func countRunnable(root fs.FS) (n int) {
+	var average float64
+	if _, err := fmt.Sscanf(readExisting(root, "proc", "loadavg"), "%f %f %f %d/", &average, &average, &average, &n); err != nil {
+		return 0
+	}
+	return n
 }

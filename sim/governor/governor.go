@@ -5,7 +5,8 @@
 // run down if windows hold little work or another process takes its core. Both
 // conditions change during a run, so a [Governor] occasionally tries twice or
 // half as many workers, and keeps the faster setting. It spaces the trials so
-// that the unsuccessful ones cost a small fraction of the run.
+// that the unsuccessful ones cost a small fraction of the run, and makes them
+// rare while the machine has no idle core.
 //
 // A Governor is a pure state machine: the caller reads the clock. Its choices
 // cannot affect results, which are the same for any number of workers.
@@ -27,12 +28,17 @@ const (
 	// which the run was paused.
 	minDelay = 4 * SampleTime
 	maxDelay = 4 * time.Second
+	// crowdedDelay is the time between trials of more workers while no core is idle.
+	// Such trials mislead, because the scheduler briefly favours a thread that has
+	// slept. They are still needed, because the other threads may have a low priority.
+	crowdedDelay = 2 * time.Second
 )
 
 // A Sample is the number of events executed in a span of wall time.
 type Sample struct {
 	Events  uint64
 	Elapsed time.Duration // positive
+	Crowded bool          // the machine had no idle core at the end
 }
 
 func (s Sample) eventRate() float64 { return float64(s.Events) / s.Elapsed.Seconds() }
@@ -59,6 +65,7 @@ type Governor struct {
 
 	// Time left until the next trial of best+1 and of best-1.
 	untilUp, untilDown time.Duration
+	postponed          time.Duration // for which crowded samples have delayed the trial of best+1
 }
 
 // New returns a Governor that starts with one worker and uses at most limit.
@@ -82,14 +89,17 @@ func (g *Governor) Observe(s Sample) {
 // considerTrial starts a trial if one is due, or if the run has become slower
 // than it was with fewer workers.
 func (g *Governor) considerTrial(s Sample) {
-	g.recent = Sample{g.recent.Events/2 + s.Events, g.recent.Elapsed/2 + s.Elapsed}
+	g.recent = Sample{Events: g.recent.Events/2 + s.Events, Elapsed: g.recent.Elapsed/2 + s.Elapsed}
 	g.untilUp -= s.Elapsed
 	g.untilDown -= s.Elapsed
 	switch {
 	case g.best > 0 && (g.untilDown <= 0 || g.recent.eventRate() < g.rateBelow):
 		g.level--
-	case g.Workers() < g.limit && g.untilUp <= 0:
-		g.level++
+	case g.Workers() == g.limit || g.untilUp > 0:
+	case s.Crowded && g.postponed < crowdedDelay:
+		g.postponed += s.Elapsed
+	default:
+		g.level, g.postponed = g.level+1, 0
 	}
 }
 

@@ -75,3 +75,27 @@ func TestRecoversFromPause(t *testing.T) {
 		}
 	}
 }
+
+func TestCrowdedMachine(t *testing.T) {
+	// observe returns for how many of n samples g uses several workers.
+	observe := func(g *Governor, m machine, n int, crowded bool) (parallel int) {
+		for range n {
+			parallel += g.Workers() - 1
+			g.Observe(Sample{Events: uint64(1e5 * m(0, g.Workers())), Elapsed: SampleTime, Crowded: crowded})
+		}
+		return parallel
+	}
+	g := New(2)
+	if n := observe(g, freeCores(1), 100, true); n != 0 {
+		t.Errorf("%d trials in a short run, want none", n)
+	}
+	if n := observe(g, freeCores(2), 2, false); n != 1 {
+		t.Error("no trial after a core became idle")
+	}
+	if n := observe(New(2), freeCores(1), 2000, true); n > 10 {
+		t.Errorf("%d trials in 2,000 samples, want at most 10", n)
+	}
+	if n := observe(New(2), freeCores(2), 2000, true); n < 1500 {
+		t.Errorf("two workers for only %d of 2,000 samples beside threads of low priority", n)
+	}
+}
