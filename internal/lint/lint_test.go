@@ -120,6 +120,7 @@ var importTable = []rule{
 	{"sweep/tune", []string{"clock", "topology", "report", "sim", "sweep"}},
 	{"sweep", []string{"clock", "topology", "report", "sim"}},
 	{"diagnose", []string{"clock", "internal/natural", "nodes", "topology", "report", "sim"}},
+	{"bench/compare", []string{"clock", "topology", "report/result"}},
 	{"examples", []string{"topology"}},
 	{"deploy", []string{"topology"}},
 	{"docs/model", nil}, // stand-alone protocol models
