@@ -10,14 +10,15 @@ import (
 
 // Coefficients of a process's peak resident memory in bytes, including garbage
 // and the result. They were fitted to permutations, all-to-alls, rings and
-// training steps of 8 to 3,072 RNICs; bench/README.md has the comparison.
+// training steps of 8 to 16,512 RNICs.
 const (
-	memBase     = 45_000_000
+	memBase     = 50_000_000
 	memRNIC     = 33_000 // per RNIC, with its traffic and counters
 	memPort     = 11_000 // per switch port
 	memQP       = 2_200
 	memFlow     = 500
-	memRequest  = 110 // per request whose completion is kept individually
+	memRequest  = 55 // per request whose completion is kept individually
+	memLatency  = 45 // extra if that request has one packet
 	memTask     = 100
 	memTaskSpec = 250 // per task of a graph that differs from the previous RNIC's
 	memTaskRun  = 60  // per timed run of a task
@@ -69,9 +70,10 @@ func Foresee(p *plan.Plan) Estimate {
 	for i := range busy {
 		busy[i] = make([]float64, len(p.Devices[i].Ports))
 	}
+	var legs [closLegs]Leg
 	span, periods := 0.0, e.forecastJobs(p)
 	for i := range p.Flows {
-		d := demandOf(p, &p.Flows[i], periods[i], horizon)
+		d := demandOf(legs[:0], p, &p.Flows[i], periods[i], horizon)
 		span = max(span, d.end)
 		for _, leg := range d.path {
 			busy[leg.Dev][leg.Out-1] += d.requests * d.wireTime(&leg)
@@ -86,6 +88,7 @@ func Foresee(p *plan.Plan) Estimate {
 		}
 	}
 	// Demands are computed again rather than stored: there can be millions.
+	onePacket := 0.0
 	requests, least, most := make([]float64, len(p.RNICs)), []float64(nil), []float64(nil)
 	if model := newReuseModel(p); model != nil {
 		e.Simulated, e.Memory = new([2]float64), model.EstimateMemory()
@@ -93,7 +96,7 @@ func Foresee(p *plan.Plan) Estimate {
 	}
 	for i := range p.Flows {
 		f := &p.Flows[i]
-		d := demandOf(p, f, periods[i], horizon)
+		d := demandOf(legs[:0], p, f, periods[i], horizon)
 		done := d.requests
 		for _, leg := range d.path {
 			if offered := busy[leg.Dev][leg.Out-1]; offered > horizon {
@@ -111,12 +114,16 @@ func Foresee(p *plan.Plan) Estimate {
 			}
 		}
 		requests[f.From-1] += done
+		if d.packets == 1 && f.QP >= 0 {
+			onePacket += done
+		}
 	}
 	e.Truncated = span >= horizon
 	e.Span = clock.Duration(min(span, horizon, 1<<62))
 	e.Events = e.Hops * eventsPerHop
 	e.Windows = min(float64(e.Span/max(p.Window, 1))+1, e.Events+1)
 	e.estimateMemory(p, requests)
+	e.Memory += int64(min(onePacket, e.KeptRequests)) * memLatency
 	return e
 }
 
@@ -148,15 +155,15 @@ type demand struct {
 }
 
 // pathDemand returns the path of a flow and the frames of one request. The path
-// is nil if there is no route.
-func pathDemand(p *plan.Plan, f *plan.Flow) demand {
+// is nil if there is no route, and otherwise uses the storage of legs.
+func pathDemand(legs []Leg, p *plan.Plan, f *plan.Flow) demand {
 	mtu := int64(max(f.Packet, 1))
 	if f.QP >= 0 {
 		mtu = int64(p.QPs[f.QP].MTU)
 	}
 	d := demand{packets: max((f.Size+mtu-1)/mtu, 1)}
 	d.frameBytes = f.Size/d.packets + packetHeaders
-	if path, err := Walk(p, ProbeOf(p, f)); err == nil {
+	if path, err := walkInto(legs, p, ProbeOf(p, f)); err == nil {
 		d.path = path
 	}
 	return d
@@ -164,8 +171,8 @@ func pathDemand(p *plan.Plan, f *plan.Flow) demand {
 
 // demandOf limits a flow by line rate, pace, interval, window and minPeriod, in a run that
 // ends at horizon. Times are picoseconds. A flow without a route has no demand.
-func demandOf(p *plan.Plan, f *plan.Flow, minPeriod, horizon float64) demand {
-	d := pathDemand(p, f)
+func demandOf(legs []Leg, p *plan.Plan, f *plan.Flow, minPeriod, horizon float64) demand {
+	d := pathDemand(legs, p, f)
 	path := d.path
 	if path == nil {
 		return d

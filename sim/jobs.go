@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/sim/jobs"
 	"github.com/rocemu/rocemu/topology/plan"
@@ -14,7 +16,9 @@ func Jobs(p *plan.Plan) jobs.Analyser {
 // routeOf returns the links that a flow's data is known to cross. A switch that
 // sprays divides it among its ports; beyond them, only the last link is known.
 func routeOf(p *plan.Plan, f *plan.Flow) (route jobs.Route) {
-	d, sprayed := pathDemand(p, f), false
+	var legs [closLegs]Leg
+	d, sprayed := pathDemand(legs[:0], p, f), false
+	route.Links = slices.Grow(route.Links, len(d.path))
 	for i := range d.path {
 		leg, ports := &d.path[i], p.Devices[d.path[i].Dev].Ports
 		time := clock.Duration(d.wireTime(leg))

@@ -52,7 +52,7 @@ func mergeFlows(r *Result, parts []*Part, end clock.Time) {
 		for i, f := range p.Latencies.Flow {
 			if fm := d.meta.Flow(f); fm.Start >= d.meta.Warmup {
 				a := &acc[fm.Line]
-				a.latencies = append(a.latencies, p.Latencies.Span[i])
+				a.latencies = appendDoubling(a.latencies, p.Latencies.Span[i])
 			}
 		}
 		for _, f := range p.Flows {

@@ -55,10 +55,19 @@ type Samples struct {
 
 // Add appends one completion.
 func (s *Samples) Add(flow int32, start, end clock.Time, st roce.Status) {
-	s.Flow = append(s.Flow, flow)
-	s.Start = append(s.Start, start)
-	s.End = append(s.End, end)
-	s.Status = append(s.Status, st)
+	s.Flow = appendDoubling(s.Flow, flow)
+	s.Start = appendDoubling(s.Start, start)
+	s.End = appendDoubling(s.End, end)
+	s.Status = appendDoubling(s.Status, st)
+}
+
+// appendDoubling is like append, which grows a long slice by only a quarter and so
+// leaves four times the garbage.
+func appendDoubling[T any](s []T, v T) []T {
+	if len(s) == cap(s) {
+		s = append(make([]T, 0, 2*len(s)), s...)
+	}
+	return append(s, v)
 }
 
 // Len returns the number of completions that are not folded.
@@ -90,8 +99,8 @@ type Latencies struct {
 
 // Add appends one latency.
 func (l *Latencies) Add(flow int32, d clock.Duration) {
-	l.Flow = append(l.Flow, flow)
-	l.Span = append(l.Span, d)
+	l.Flow = appendDoubling(l.Flow, flow)
+	l.Span = appendDoubling(l.Span, d)
 }
 
 // Len returns the number of latencies that are not folded.

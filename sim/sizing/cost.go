@@ -2,25 +2,28 @@ package sizing
 
 import (
 	"context"
+	"io"
 	"math"
 	"time"
 
 	"github.com/rocemu/rocemu/clock"
+	"github.com/rocemu/rocemu/report"
+	"github.com/rocemu/rocemu/report/result"
 	"github.com/rocemu/rocemu/sim"
 	"github.com/rocemu/rocemu/topology/plan"
 )
 
 // CPU seconds on the reference machine of bench/README.md.
 const (
-	hopSeconds     = 90e-9  // while the fabric fits in the caches
-	requestSeconds = 0.7e-6 // to post and complete a request
-	mergeSeconds   = 0.2e-6 // to add a request to the result
-	qpSeconds      = 12e-6  // to build, activate and report a QP
-	deviceSeconds  = 60e-6  // to build and report a device
+	hopSeconds     = 90e-9   // while the fabric fits in the caches
+	requestSeconds = 0.7e-6  // to post and complete a request
+	mergeSeconds   = 0.06e-6 // to add a request to the result
+	qpSeconds      = 5e-6    // to build, activate and report a QP
+	deviceSeconds  = 60e-6   // to build and report a device
 
-	// Cache misses double the cost of a hop at this many QPs, or at a tenth as
+	// Cache misses double the cost of a hop at this many QPs, or at a 25th as
 	// many devices. Beyond that, their cost grows with the square root.
-	doublingQPs = 60_000
+	doublingQPs = 150_000
 )
 
 // warmUpHopsPerQP covers the first packet of every QP, which allocates its state
@@ -29,9 +32,16 @@ const warmUpHopsPerQP = 6
 
 // assumeCost sets Rate and SetupS from the figures of the reference machine.
 func (r *Report) assumeCost(e *sim.Estimate) {
-	misses := math.Sqrt(float64(r.QPs+10*r.Devices) / doublingQPs)
+	misses := math.Sqrt(float64(r.QPs+25*r.Devices) / doublingQPs)
 	r.Rate = (r.Events + 1) / ((r.Hops+1)*hopSeconds*(1+misses) + e.Requests*requestSeconds)
 	r.SetupS = float64(r.QPs)*qpSeconds + float64(r.Devices)*deviceSeconds + e.KeptRequests*mergeSeconds
+}
+
+// rehearseOutput does the work that follows a run. On a large fabric, lints and output
+// can take as long as a short run.
+func rehearseOutput(p *plan.Plan, res *result.Result) error {
+	sim.Annotate(res, p)
+	return report.WriteJSON(io.Discard, res)
 }
 
 // A reading is the progress of a probe.
@@ -61,6 +71,10 @@ func (r *Report) measureCost(ctx context.Context, p *plan.Plan, e *sim.Estimate,
 	if err != nil || res.Engine.FrameHops == 0 {
 		return err
 	}
+	if err := rehearseOutput(p, res); err != nil {
+		return err
+	}
+	r.MaySkip = maySkip(p, &res.Totals)
 	done, total := &res.Engine, sim.CPUSeconds()-start
 	running := max(last.cpu-built.cpu, 1e-6)
 	r.SetupS = total - running

@@ -60,7 +60,8 @@ type Report struct {
 	Advice      string    `json:"advice"`
 
 	Counted       bool          `json:"counted"`       // windows and steps come from a whole run; otherwise they tend to be low
-	Skips         bool          `json:"skips_periods"` // one process skips repetitions, and so beats these times
+	Skips         bool          `json:"skips_periods"` // one process skips repetitions, and so beats the times of Choices
+	MaySkip       bool          `json:"may_skip"`      // CPUS assumes that nothing is skipped, and may be far too high
 	LatencyS      float64       `json:"latency_s"`     // assumed between machines, one way
 	SecondMachine SecondMachine `json:"second_machine"`
 
@@ -90,6 +91,7 @@ func Advise(ctx context.Context, p *plan.Plan, o Options) (*Report, error) {
 			"spread it over the machines of a cluster, make it smaller, or raise --memory",
 			p.Name, result.Bytes(e.Memory), r.RNICs, r.QPs, r.Flows, result.Bytes(o.Budget))
 	}
+	r.MaySkip = maySkip(p, &result.Totals{})
 	if r.assumeCost(&e); o.Probe > 0 {
 		if err := r.measureCost(ctx, p, &e, o.Probe); err != nil {
 			return nil, err
@@ -100,7 +102,7 @@ func Advise(ctx context.Context, p *plan.Plan, o Options) (*Report, error) {
 	r.Workers = max(1, min(r.Cores, sim.Workers(p, 0, r.Cores), int(r.PerWindow/eventsPerWorker)))
 	schedules := estimateSchedules(p, &e, r.Windows, o.Place)
 	if r.Measured && r.SetupS < maxRepeatedSetup*o.Probe.Seconds() {
-		if err := errors.Join(r.measureSchedules(ctx, p, &e, schedules, o.Probe), r.detectSkipping(ctx, p, o.Probe/2)); err != nil {
+		if err := errors.Join(r.measureSchedules(ctx, p, &e, schedules, o.Probe), r.trySkipping(ctx, p, loading, o.Probe)); err != nil {
 			return nil, err
 		}
 	}
@@ -112,13 +114,6 @@ func Advise(ctx context.Context, p *plan.Plan, o Options) (*Report, error) {
 // maxRepeatedSetup is the longest set-up, in probes, that further probes repeat. In a
 // larger fabric they would cover only a few steps.
 const maxRepeatedSetup = 2
-
-// detectSkipping sets Skips if one process skips most hops at the start of the run.
-func (r *Report) detectSkipping(ctx context.Context, p *plan.Plan, probe time.Duration) error {
-	res, _, err := runFor(ctx, p, probe, sim.Options{})
-	r.Skips = err == nil && 2*res.Engine.Skipped.FrameHops > res.Engine.FrameHops
-	return err
-}
 
 // Text formats the report for a terminal.
 func (r *Report) Text() string {
@@ -139,7 +134,7 @@ func (r *Report) Text() string {
 	}
 	return fmt.Sprintf(`%s: %d devices, %d RNICs, %d QPs, %d flows
 memory      up to about %s (budget %s)
-time        about %.2f s on one core
+time        about %.2f s on one core%s
 hops        about %.3g, %.3g events
 traffic     at least %v of virtual time%s
 windows     about %.0f of %v, %.0f events each (%s)
@@ -148,7 +143,8 @@ rate        %.3g events per CPU second (%s)
 workers     %d of %d cores are useful in one process
 processes   %s
 machines    %s
-`, r.Name, r.Devices, r.RNICs, r.QPs, r.Flows, result.Bytes(r.MemoryBytes), result.Bytes(r.BudgetBytes), r.CPUS, r.Hops, r.Events, r.SpanNS, bottleneck,
+`, r.Name, r.Devices, r.RNICs, r.QPs, r.Flows, result.Bytes(r.MemoryBytes), result.Bytes(r.BudgetBytes), r.CPUS, r.describeSkipping(),
+		r.Hops, r.Events, r.SpanNS, bottleneck,
 		r.Windows, r.WindowNS, r.PerWindow, windows, r.Rate, how, r.formatChoices(), r.Workers, r.Cores, r.Advice, r.describeSecondMachine()) +
 		r.FastForward.formatText() + r.formatJobs()
 }
