@@ -111,7 +111,7 @@ var importTable = []rule{
 	{"actors/snap", []string{"clock", "nodes/wire", "nodes/record"}},
 	{"actors", []string{"actors", "clock", "nodes/wire"}},
 	{"nodes/rnic/qp", []string{"clock", "nodes/wire", "nodes/record", "actors/snap"}},
-	{"nodes/rnic/cc", []string{"clock", "nodes/wire", "nodes/record", "actors/snap"}},
+	{"nodes/rnic/cc", []string{"actors/mem", "clock", "nodes/wire", "nodes/record", "actors/snap"}},
 	{"nodes", []string{"actors", "clock", "nodes", "topology/plan", "report/result"}},
 	{"console/live", []string{"console", "coord", "topology", "report", "sim", "telemetry"}},
 	{"console", []string{"clock", "console", "nodes", "topology", "report", "sim", "telemetry"}},

@@ -83,6 +83,11 @@ func (s *Switch) prefetchWindow(end clock.Time, in *actors.Inbox) {
 			s.ports[i].queues[q].prefetchHead()
 		}
 	}
+	for leaf, t := range s.work.deadlines { // by now the first chunks are cached
+		if i := int(s.work.idOf[leaf]); t < end && i < len(s.ports) {
+			s.ports[i].queues[q].prefetchSecondChunk()
+		}
+	}
 	s.prefetchNextArrival(in)
 }
 

@@ -106,12 +106,20 @@ func (q *queue) appendChunk(p *chunkPool) *queueChunk {
 	return c
 }
 
-// prefetchHead prefetches the next few frames to be dequeued.
+// prefetchHead prefetches the frames of the first chunk.
 func (q *queue) prefetchHead() {
 	if q.head != nil {
-		n := min(int(q.frames), chunkFrames-int(q.headIndex), 4)
+		n := min(int(q.frames), chunkFrames-int(q.headIndex))
 		mem.PrefetchWrite(unsafe.Pointer(q.head), 1)
 		mem.PrefetchWrite(unsafe.Pointer(&q.head.frames[q.headIndex]), n)
+	}
+}
+
+// prefetchSecondChunk prefetches the chunk after the first. freeHead did so too, but in
+// an earlier window.
+func (q *queue) prefetchSecondChunk() {
+	if q.head != q.tail {
+		q.head.next.prefetchAll()
 	}
 }
 

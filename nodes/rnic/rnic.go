@@ -153,7 +153,7 @@ func (r *RNIC) Advance(end clock.Time, in *actors.Inbox, out *actors.Outbox, st 
 		r.out = out
 	}
 	if len(r.qps) >= manyQPs {
-		r.prefetchReceivers(in)
+		r.prefetchWindow(end, in)
 	}
 	for {
 		timerAt, faultAt := clock.Never, clock.Never

@@ -3,7 +3,9 @@ package cc
 import (
 	"fmt"
 	"slices"
+	"unsafe"
 
+	"github.com/rocemu/rocemu/actors/mem"
 	"github.com/rocemu/rocemu/clock"
 )
 
@@ -35,6 +37,7 @@ type NP struct {
 	Scope    Scope
 	Interval clock.Duration // minimum time between CNPs within one scope
 	last     []lastCNP      // sorted by key
+	firstKey uint64         // a hint: if keys are consecutive, key k is at last[k-firstKey]
 	inline   [1]lastCNP     // initial storage of last
 }
 
@@ -67,17 +70,19 @@ func (n *NP) Mark(now clock.Time, qpn, own, peer uint32) bool {
 	return true
 }
 
+// Prefetch starts loading the state that Mark needs for the same arguments.
+func (n *NP) Prefetch(qpn, own, peer uint32) {
+	if i := n.scopeKey(qpn, own, peer) - n.firstKey; i < uint64(len(n.last)) {
+		mem.Prefetch(unsafe.Pointer(&n.last[i]), 1)
+	}
+}
+
 // entryFor returns the entry for key k, creating it on first use.
 func (n *NP) entryFor(k uint64) *lastCNP {
-	lo, hi := 0, len(n.last)
-	if hi > 1 && k >= n.last[0].key {
-		// Keys are distinct, which bounds the position. Often they are consecutive.
-		if i := k - n.last[0].key; i < uint64(hi) {
-			if hi = int(i); n.last[i].key == k {
-				return &n.last[i]
-			}
-		}
+	if i := k - n.firstKey; i < uint64(len(n.last)) && n.last[i].key == k {
+		return &n.last[i]
 	}
+	lo, hi := 0, len(n.last)
 	for lo < hi {
 		if m := int(uint(lo+hi) / 2); n.last[m].key < k {
 			lo = m + 1
@@ -89,7 +94,37 @@ func (n *NP) entryFor(k uint64) *lastCNP {
 		n.last = n.inline[:0]
 	}
 	if lo == len(n.last) || n.last[lo].key != k {
-		n.last = slices.Insert(n.last, lo, lastCNP{k, -1})
+		if n.last = slices.Insert(n.last, lo, lastCNP{k, -1}); n.fillGaps() {
+			lo = int(k - n.last[0].key)
+		}
 	}
+	n.firstKey = n.last[0].key
 	return &n.last[lo]
+}
+
+// A list is made consecutive once it has minDense entries, unless that would multiply
+// its length by more than maxFill or take it beyond maxDense.
+const (
+	minDense = 64
+	maxDense = 1 << 15
+	maxFill  = 16
+)
+
+// fillGaps adds unused entries until the keys are consecutive, and reports whether it
+// did. In all-to-all traffic, searching the list would miss the cache at every step.
+func (n *NP) fillGaps() bool {
+	first, count := n.last[0].key, uint64(len(n.last))
+	span := n.last[count-1].key - first
+	if count < minDense || span < count || span >= min(maxFill*count, maxDense) {
+		return false
+	}
+	n.last = slices.Grow(n.last, int(span+1-count))[:span+1]
+	for to, from := span, count-1; to > from; to-- {
+		if n.last[from].key == first+to {
+			n.last[to], from = n.last[from], from-1
+		} else {
+			n.last[to] = lastCNP{first + to, -1}
+		}
+	}
+	return true
 }

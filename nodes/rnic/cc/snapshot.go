@@ -104,10 +104,18 @@ func (s *Swift) ReadState(b []byte) ([]byte, error) {
 
 // Snapshot writes the state of n.
 func (n *NP) Snapshot(w *snap.Writer) {
-	w.I64(int64(len(n.last)))
+	var used int64
+	for _, l := range n.last {
+		if l.at >= 0 {
+			used++
+		}
+	}
+	w.I64(used)
 	for i := range n.last {
-		w.U64(n.last[i].key)
-		w.Instants(&n.last[i].at)
+		if l := &n.last[i]; l.at >= 0 {
+			w.U64(l.key)
+			w.Instants(&l.at)
+		}
 	}
 }
 
