@@ -60,7 +60,7 @@ type Report struct {
 	Advice      string    `json:"advice"`
 
 	Counted       bool          `json:"counted"`       // windows and steps come from a whole run; otherwise they tend to be low
-	Skips         bool          `json:"skips_periods"` // one process skips repetitions, and so beats the times of Choices
+	Skips         bool          `json:"skips_periods"` // one process skips repetitions, which several cannot
 	MaySkip       bool          `json:"may_skip"`      // CPUS assumes that nothing is skipped, and may be far too high
 	LatencyS      float64       `json:"latency_s"`     // assumed between machines, one way
 	SecondMachine SecondMachine `json:"second_machine"`

@@ -129,7 +129,7 @@ func (r *Report) recommendProcesses() {
 	r.Processes, r.Advice = 1, "one process is best here"
 	switch {
 	case r.Skips:
-		r.Advice += ": it skips periods in which this traffic repeats, and several cannot; the table excludes that"
+		r.Advice += ": it skips periods in which this traffic repeats, and several cannot"
 		r.SecondMachine = SecondMachine{}
 	case best.WallS*requiredGain < alone:
 		r.Processes = best.Processes

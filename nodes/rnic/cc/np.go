@@ -35,9 +35,9 @@ func ParseScope(s string) (Scope, error) {
 // trigger a CNP. It must not be copied after first use.
 type NP struct {
 	Scope    Scope
+	firstKey uint32         // a hint: if keys are consecutive, key k is at last[uint32(k)-firstKey]
 	Interval clock.Duration // minimum time between CNPs within one scope
 	last     []lastCNP      // sorted by key
-	firstKey uint64         // a hint: if keys are consecutive, key k is at last[k-firstKey]
 	inline   [1]lastCNP     // initial storage of last
 }
 
@@ -72,14 +72,14 @@ func (n *NP) Mark(now clock.Time, qpn, own, peer uint32) bool {
 
 // Prefetch starts loading the state that Mark needs for the same arguments.
 func (n *NP) Prefetch(qpn, own, peer uint32) {
-	if i := n.scopeKey(qpn, own, peer) - n.firstKey; i < uint64(len(n.last)) {
+	if i := uint32(n.scopeKey(qpn, own, peer)) - n.firstKey; i < uint32(len(n.last)) {
 		mem.Prefetch(unsafe.Pointer(&n.last[i]), 1)
 	}
 }
 
 // entryFor returns the entry for key k, creating it on first use.
 func (n *NP) entryFor(k uint64) *lastCNP {
-	if i := k - n.firstKey; i < uint64(len(n.last)) && n.last[i].key == k {
+	if i := uint32(k) - n.firstKey; i < uint32(len(n.last)) && n.last[i].key == k {
 		return &n.last[i]
 	}
 	lo, hi := 0, len(n.last)
@@ -98,7 +98,7 @@ func (n *NP) entryFor(k uint64) *lastCNP {
 			lo = int(k - n.last[0].key)
 		}
 	}
-	n.firstKey = n.last[0].key
+	n.firstKey = uint32(n.last[0].key)
 	return &n.last[lo]
 }
 
