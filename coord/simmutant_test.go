@@ -58,7 +58,7 @@ var simMutants = []simMutant{
 		{"leader/checkpoint.go", " || r.Snapshot.Incarnation != s.", " || r.Snapshot.Incarnation > s."},
 	}},
 	{"a checkpoint lacks one slot", []simEdit{
-		{"leader/checkpoint.go", "r := l.reports[slotKey{run.Spec.ID, i}]", "r := l.reports[slotKey{run.Spec.ID, i}]; if i > 0 && r.Boundary != c.Boundary { r = l.reports[slotKey{run.Spec.ID, 0}]; r.Snapshot.Incarnation = s.Incarnation }"},
+		{"leader/checkpoint.go", "if r.Boundary != c.Boundary ||", "if i > 0 && r.Boundary != c.Boundary { r = l.reports[slotKey{run.Spec.ID, 0}]; r.Snapshot.Incarnation = s.Incarnation }; if r.Boundary != c.Boundary ||"},
 	}},
 	{"a retried command is applied again", []simEdit{
 		{"ledger/state.go", "s.Results[e.CommandID]; ok {", "s.Results[e.CommandID]; ok && false {"},
