@@ -88,8 +88,8 @@ func (l *Leader) checkpointCost(run *ledger.Run) (took time.Duration, bytes int6
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range run.Slots {
-		r := l.reports[slotKey{run.Spec.ID, i}]
-		took, bytes = max(took, r.Took), bytes+r.Snapshot.Size
+		report := l.reports[slotKey{run.Spec.ID, i}]
+		took, bytes = max(took, report.Took), bytes+report.Snapshot.Size
 	}
 	return took, bytes
 }
