@@ -21,7 +21,11 @@ func Divide(p *plan.Plan, owner []int32, batch bool) actors.Division {
 			cut = append(cut, actors.CutCable{A: owner[c.A], B: owner[c.B], Latency: latency})
 		}
 	}
-	d := actors.NewDivision(cut, findReach(p, owner), chooseStretch(p, owner, batch))
+	reach := findReach(p, owner)
+	d := actors.NewDivision(cut, reach, chooseStretch(p, owner, batch))
+	if !batch {
+		d = actors.NewDivision(cut, reach, limitExchanges(&d))
+	}
 	for i := range p.Faults {
 		if f := &p.Faults[i]; widensReach(p, f) {
 			d.JoinAt = min(d.JoinAt, f.At)
@@ -42,10 +46,11 @@ func widensReach(p *plan.Plan, f *plan.Fault) bool {
 // 0.1 s of wall time at most. Its length must not depend on the wall clock, so
 // these constants bound the work in it.
 const (
-	stretchBits       = 4e9 // that the ports of one slot can send
-	minStretchWindows = 16
-	maxStretchWindows = 128 // each may cost an exchange within an island
-	batchStretches    = 8   // factor for a batch run
+	stretchBits         = 4e9 // that the ports of one slot can send
+	minStretchWindows   = 16
+	maxStretchWindows   = 128 // each may cost an exchange within an island
+	maxStretchExchanges = 256 // steps of an island times its slots, in a live run
+	batchStretches      = 8   // factor for a batch run
 )
 
 // chooseStretch returns the longest virtual time between two meetings.
@@ -61,6 +66,17 @@ func chooseStretch(p *plan.Plan, owner []int32, batch bool) clock.Duration {
 		windows *= batchStretches
 	}
 	return max(windows, minStretchWindows) * p.Window
+}
+
+// limitExchanges returns a shorter stretch if d has an island of many slots, whose
+// steps are slow however little work they hold.
+func limitExchanges(d *actors.Division) clock.Duration {
+	stretch := d.Stretch
+	for _, island := range d.Islands {
+		steps := max(maxStretchExchanges/len(island.Slots), minStretchWindows)
+		stretch = min(stretch, clock.Duration(steps)*island.Step)
+	}
+	return stretch
 }
 
 // findReach joins the slots that a frame of the plan's flows can pass, in either

@@ -39,3 +39,15 @@ workload:
 		}
 	}
 }
+
+// With a container per device, the unused core is an island. Commands must not
+// wait for a long stretch of the other eight slots because of that.
+func TestLargeIslandMeetsOften(t *testing.T) {
+	p, _, err := topology.Load(topology.LoadOptions{Files: []string{"../deploy/compose/fabric.yaml"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if d := sim.Divide(p, []int32{0, 1, 2, 3, 4, 5, 6, 7, 8}, false); len(d.Islands) != 2 || d.Stretch != 32*p.Window {
+		t.Errorf("got %+v, want two islands and a stretch of 32 windows", d)
+	}
+}
