@@ -148,6 +148,9 @@ func (m *machines) mountDisk(name string) error {
 // setDiskFull shrinks a disk to what it holds, or restores its size.
 func (m *machines) setDiskFull(name string, full bool) {
 	dir := filepath.Join(m.dir, name)
+	// A tmpfs has at least one block, so an empty one cannot be full. If this write
+	// fails, the disk is full already.
+	_ = os.WriteFile(filepath.Join(dir, ".ballast"), []byte{0}, 0o600)
 	var err error
 	for range 100 { // shrinking fails if the process has just written more
 		options := "size=1g"
