@@ -58,10 +58,27 @@ func (in *Inbox) claimTied(ingress, egress int) {
 			later--
 		}
 		if later < len(in.ties) {
-			sortTies(in.ties[later:])
+			in.rerankTies(later)
 		}
 	}
 }
+
+// Shuffle erases the wins up to and including time at, and puts the ports into an
+// order drawn from seed and at. Strict turns can fall into step with a full queue,
+// so that the same port gets every free place; a shuffle at each drop prevents that.
+//
+// The time of the last shuffle is part of the actor's state: Advance must repeat
+// the call before it takes a frame. A time of 0 means that there was no shuffle.
+func (in *Inbox) Shuffle(at clock.Time, seed uint64) {
+	if at != in.shuffledAt {
+		in.shuffledAt, in.shuffleSeed = at, seed
+		in.rerankTies(in.tiesTaken)
+	}
+}
+
+// Rank returns the current place of a port among simultaneous arrivals. The lowest
+// goes first.
+func (in *Inbox) Rank(port int) int64 { return in.rankOf(in.channels[port-1]) }
 
 // Next returns the arrival time of the next frame, or Never if no more frames
 // arrive in this window.
@@ -172,7 +189,7 @@ func (in *Inbox) EachFrame(fn func(*wire.Frame)) {
 // beginWindow loads the inbox with the frames that reach ports before end.
 func (in *Inbox) beginWindow(ports *portTable, end clock.Time) {
 	in.channels, in.pending = ports.inChannels(), ports.pending
-	in.cursors, in.end, in.tiedAt = in.cursors[:0], end, clock.Never
+	in.cursors, in.end, in.tiedAt, in.shuffledAt = in.cursors[:0], end, clock.Never, 0
 	if len(in.channels) > fewPorts {
 		in.prefetchPending()
 	}

@@ -34,6 +34,9 @@ type merger struct {
 	tiesTaken int    // ties[:tiesTaken] have been returned
 	afterTies uint64 // becomes the winner once the ties are drained
 
+	shuffledAt  clock.Time // see Inbox.Shuffle; 0 if the ports were never shuffled
+	shuffleSeed uint64
+
 	treeBuffer []uint64 // backs losers, and the winners during buildTree
 }
 
@@ -170,7 +173,8 @@ func (m *merger) replayMatches(key, k uint64) {
 type tiedFrame struct {
 	frame   *wire.Frame
 	channel *channel
-	ordinal int // position in the order in which the tree yielded the frames
+	rank    int64 // of the channel; see rankOf
+	ordinal int   // position in the order in which the tree yielded the frames
 }
 
 // maxInsertionSort is the number of ties up to which insertion sort is faster.
@@ -181,7 +185,7 @@ const maxInsertionSort = 13
 func (m *merger) collectTies(f *wire.Frame, c *cursor, key uint64) {
 	ties := m.ties[:0]
 	for {
-		t := tiedFrame{f, c.channel, len(ties)}
+		t := tiedFrame{f, c.channel, m.rankOf(c.channel), len(ties)}
 		i := len(ties)
 		ties = append(ties, t)
 		for ; i > 0 && i < maxInsertionSort && compareArrivals(&t, &ties[i-1]) < 0; i-- {
@@ -201,6 +205,24 @@ func (m *merger) collectTies(f *wire.Frame, c *cursor, key uint64) {
 	m.afterTies, m.winner = m.winner, noKey
 }
 
+// rankOf returns the place of c among simultaneous arrivals; the lowest goes first.
+// It is the time of the last win, or a negative hash if a shuffle has erased that win.
+func (m *merger) rankOf(c *channel) int64 {
+	if m.shuffledAt == 0 || c.wonAt > m.shuffledAt {
+		return int64(c.wonAt)
+	}
+	return int64(clock.Mix(m.shuffleSeed, uint64(c.dstPort), uint64(m.shuffledAt)) | 1<<63)
+}
+
+// rerankTies sorts m.ties[from:] again after ranks have changed.
+func (m *merger) rerankTies(from int) {
+	ties := m.ties[from:]
+	for i := range ties {
+		ties[i].rank = m.rankOf(ties[i].channel)
+	}
+	sortTies(ties)
+}
+
 func sortTies(ties []tiedFrame) {
 	slices.SortFunc(ties, func(a, b tiedFrame) int { return compareArrivals(&a, &b) })
 }
@@ -215,8 +237,8 @@ func compareArrivals(a, b *tiedFrame) int {
 	if a.channel == b.channel {
 		return cmp.Compare(a.ordinal, b.ordinal)
 	}
-	if a.channel.wonAt != b.channel.wonAt {
-		return cmp.Compare(a.channel.wonAt, b.channel.wonAt)
+	if a.rank != b.rank {
+		return cmp.Compare(a.rank, b.rank)
 	}
 	return cmp.Compare(a.channel.dstPort, b.channel.dstPort)
 }

@@ -14,7 +14,7 @@ type worker struct {
 	mailboxes []mailbox // indexed by rounds.group
 	actorsRun int       // calls of Advance since the last countActorsRun
 
-	_ [32]byte
+	_ [16]byte
 }
 
 func newWorkers(n int, prefetch bool) []worker {

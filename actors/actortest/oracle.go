@@ -176,16 +176,20 @@ func (o *oracle) processInstant(d int, t clock.Time) {
 }
 
 // takeArrival removes the next frame that reaches relay d at time t. Streams
-// are ordered by the time of their last win. Within a stream, frames keep the order
-// of sending, with late frames last.
+// are ordered by the time of their last win, unless a shuffle has erased it. Within
+// a stream, frames keep the order of sending, with late frames last.
 func (o *oracle) takeArrival(d int, t clock.Time) (f wire.Frame, port int, ok bool) {
 	var best clock.Time
 	for p, s := range o.in[d] {
 		if !s.hasArrival(t) {
 			continue
 		}
-		if !ok || s.wonAt < best {
-			best, port, ok = s.wonAt, p+1, true
+		rank := s.wonAt
+		if r := o.fabric.Relays[d]; r.shuffledAt > 0 && rank <= r.shuffledAt {
+			rank = clock.Time(clock.Mix(r.seed, uint64(p+1), uint64(r.shuffledAt)) | 1<<63)
+		}
+		if !ok || rank < best {
+			best, port, ok = rank, p+1, true
 		}
 	}
 	if !ok {

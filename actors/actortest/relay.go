@@ -57,6 +57,7 @@ type Relay struct {
 	tokensCreated uint64
 	chain         actors.Chain
 	lastWork      clock.Time
+	shuffledAt    clock.Time // see actors.Inbox.Shuffle
 	outstanding   int64
 	events        uint64
 	hops          uint64
@@ -72,7 +73,7 @@ type Relay struct {
 // OnFault applies the earliest pending fault.
 func (r *Relay) OnFault(t clock.Time) {
 	x := heap.Pop(&r.faults).(timer)
-	r.salt = clock.Mix(r.salt, x.id, uint64(t))
+	r.salt, r.shuffledAt = clock.Mix(r.salt, x.id, uint64(t)), t
 	if OpensPorts(x.id) {
 		r.closedPorts = 0
 	}
@@ -83,6 +84,9 @@ func (r *Relay) OnFault(t clock.Time) {
 func (r *Relay) OnArrival(t clock.Time, port int, f *wire.Frame, emit Emit) {
 	h := clock.Mix(r.salt, f.A, uint64(port))
 	r.countEvent(t, f.A, h)
+	if h%32 == 0 {
+		r.shuffledAt = t
+	}
 	if f.Kind == wire.KindPFC {
 		return
 	}
@@ -188,6 +192,7 @@ func (r *Relay) Advance(end clock.Time, in *actors.Inbox, out *actors.Outbox, st
 		}
 	}
 	for {
+		in.Shuffle(r.shuffledAt, r.seed)
 		at := in.Next()
 		ft, ot := r.NextFault(), r.NextOwn()
 		switch {
@@ -223,6 +228,7 @@ func (r *Relay) Chain() actors.Chain { return r.chain }
 // Snapshot implements actors.Actor. It writes the heaps in sorted order,
 // because their layout depends on their history.
 func (r *Relay) Snapshot(w *snap.Writer) {
+	w.Time(r.shuffledAt)
 	w.U64(r.salt)
 	w.U64(r.tokensHeld)
 	w.U64(r.tokensCreated)
@@ -251,6 +257,7 @@ func (r *Relay) Snapshot(w *snap.Writer) {
 
 // Restore implements actors.Actor.
 func (r *Relay) Restore(rd *snap.Reader) error {
+	r.shuffledAt = rd.Time()
 	r.salt, r.tokensHeld, r.tokensCreated = rd.U64(), rd.U64(), rd.U64()
 	r.chain = actors.Chain{Hi: rd.U64(), Lo: rd.U64()}
 	r.lastWork, r.outstanding, r.events, r.hops = rd.Time(), rd.I64(), rd.U64(), rd.U64()

@@ -1,6 +1,9 @@
 package fabric
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/nodes/roce"
 	"github.com/rocemu/rocemu/nodes/wire"
@@ -34,11 +37,27 @@ func canCutThrough(now clock.Time, in, egress *portState, f *wire.Frame) bool {
 	return egress.link.Rate() <= in.link.Rate() && egress.isDrained(now) && !egress.isPaused(now, q)
 }
 
+// receiveTails handles the tails that arrive at now. They take turns like whole frames.
+func (s *Switch) receiveTails(now clock.Time) {
+	s.tails = s.tails[:0]
+	for s.work.earliest == now && s.work.firstID() >= len(s.ports) {
+		in := &s.ports[s.work.firstID()-len(s.ports)]
+		s.work.setDeadline(s.tailTimer(in), clock.Never)
+		s.tails = append(s.tails, in)
+	}
+	slices.SortStableFunc(s.tails, func(a, b *portState) int {
+		return cmp.Compare(s.in.Rank(a.portNumber()), s.in.Rank(b.portNumber()))
+	})
+	for _, in := range s.tails {
+		s.receiveTail(now, in)
+	}
+}
+
 // receiveTail forwards the frame that was waiting for its last bit, unless it turns
 // out to be corrupted, or the switch or the egress link has failed in the meantime.
+// The caller must stop or restart the tail timer.
 func (s *Switch) receiveTail(now clock.Time, in *portState) {
 	s.lastWork = now
-	s.work.setDeadline(s.tailTimer(in), clock.Never)
 	in.awaitsTail = false
 	f, d := &in.partial, in.partialDecision
 	switch {

@@ -166,6 +166,7 @@ func (s *Switch) applyEnqueueWRED(now clock.Time, in, egress *portState, f *wire
 	length := w.lengthOnEnqueue(egress.queues[q].bytes)
 	if w.shouldDrop(f, length) {
 		counters.Drops++
+		s.shufflePorts(now)
 		s.dropFrame(now, in, f, dropCause{reason: roce.DropWRED, class: q, occupancy: length})
 		return true
 	}
@@ -187,6 +188,7 @@ type dropCause struct {
 // the egress queue or the ingress PG, whichever was full.
 func (s *Switch) dropUnadmitted(now clock.Time, in, egress *portState, f *wire.Frame, reason roce.DropReason) {
 	pg, q := classifyFrame(in, egress, f)
+	s.shufflePorts(now)
 	if reason == roce.DropEgressLimit {
 		egress.counters.Queue[q].Drops++
 		s.dropFrame(now, in, f, dropCause{reason: reason, class: q, occupancy: egress.queues[q].bytes})

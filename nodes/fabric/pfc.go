@@ -48,6 +48,7 @@ func (s *Switch) signalPort(now clock.Time, p *portState) {
 			pause |= prios
 			s.activateWaits()
 			s.waits.xoffs++
+			s.shufflePorts(now)
 			c := &p.counters.PG[pg]
 			c.XOFF++
 			c.FirstXOFF = min(c.FirstXOFF, now)

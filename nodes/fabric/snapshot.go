@@ -55,7 +55,7 @@ func (s *Switch) savedScalars() scalars {
 	list := scalars{
 		incidents: []*uint64{&s.dropped.Frames, &s.dropped.Bytes, &s.copied.Frames, &s.copied.Bytes},
 		plain:     []*uint64{&s.hasher.sprayed, &s.lostRecords},
-		times:     []*clock.Time{&s.lastWork},
+		times:     []*clock.Time{&s.lastWork, &s.shuffledAt},
 		flags:     []*bool{&s.down, &s.ecnOff, &s.hasher.CRC, &s.hasher.Spray},
 	}
 	for reason := range s.drops {

@@ -23,6 +23,8 @@ type Switch struct {
 	in     *actors.Inbox  // valid during Advance
 	out    *actors.Outbox // valid during Advance
 
+	shuffledAt clock.Time // see shufflePorts
+
 	// Routing; see route.go. Members are port numbers.
 	routes      plan.RouteTable
 	liveMembers [][]uint16    // usable members of each group
@@ -66,7 +68,8 @@ type Switch struct {
 	timeline       plan.Timeline // nil if the settings never change
 	reconfiguredAt clock.Time    // time of the last change of settings, or Never
 
-	pfcFrame wire.Frame // scratch space that saves sendPFC an allocation
+	pfcFrame wire.Frame   // scratch space that saves sendPFC an allocation
+	tails    []*portState // scratch space for receiveTails
 }
 
 // New returns the switch for device dev of the plan. timeline supplies changes of
@@ -147,6 +150,7 @@ func (s *Switch) workOrder() []int {
 // arrivals, tails of cut-through frames, dequeues, and periodic timers.
 func (s *Switch) Advance(end clock.Time, in *actors.Inbox, out *actors.Outbox, st *actors.Status) {
 	s.in, s.out = in, out
+	s.shufflePorts(s.shuffledAt)
 	s.waits.deactivateIfIdle()
 	prefetch := in.ShouldPrefetch()
 	if prefetch {
@@ -176,7 +180,7 @@ func (s *Switch) Advance(end clock.Time, in *actors.Inbox, out *actors.Outbox, s
 			if id := s.work.firstID(); id < len(s.ports) {
 				s.dequeueFrame(now, &s.ports[id])
 			} else {
-				s.receiveTail(now, &s.ports[id-len(s.ports)])
+				s.receiveTails(now)
 			}
 		case timer < end:
 			now = timer
@@ -187,6 +191,14 @@ func (s *Switch) Advance(end clock.Time, in *actors.Inbox, out *actors.Outbox, s
 			return
 		}
 	}
+}
+
+// shufflePorts draws a new order for simultaneous arrivals. The switch calls it when
+// congestion causes a drop or a pause. Such periods are never skipped, so the order
+// need not repeat.
+func (s *Switch) shufflePorts(at clock.Time) {
+	s.shuffledAt = at
+	s.in.Shuffle(at, s.seed)
 }
 
 // fireTimer handles the earliest of s.timers.
