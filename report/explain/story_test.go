@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -36,6 +37,11 @@ func TestAdviceHelps(t *testing.T) {
 		if !slices.ContainsFunc(cases, func(c testCase) bool { return strings.Fields(c.name)[0] == remedy.id }) {
 			t.Errorf("remedy %s has no case in testdata/advice.txt", remedy.id)
 		}
+	}
+	// ECN marks are random, so one seed says little about DCQCN.
+	random := cases[slices.IndexFunc(cases, func(c testCase) bool { return c.name == "faster-increase" })]
+	for seed := 2; seed <= 8; seed++ {
+		cases = append(cases, testCase{name: fmt.Sprint(random.name, " with seed ", seed), fabric: fmt.Sprintf("%s\nseed: %d\n", random.fabric, seed)})
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {

@@ -124,25 +124,33 @@ func TestSurveyOfExamples(t *testing.T) {
 // checkFasterAlone tests the one diagnosis that rests on an estimate instead of
 // records: a flow slowed by sharing must lose much of its delay when it runs alone.
 func checkFasterAlone(t *testing.T, label string, f *flow) {
-	p := *f.run.plan
-	p.Flows = slices.Clone(p.Flows)
-	for i := range p.Flows {
-		if p.Flows[i].ID != f.ID {
-			p.Flows[i].Start = clock.Time(10 * clock.Second)
+	measure := func(run *flow) clock.Duration {
+		if f.scope == slowestRequest {
+			return run.row.Slowest
+		}
+		return run.life.length()
+	}
+	shared, single := *f.run.plan, *f.run.plan
+	single.Flows = slices.Clone(single.Flows)
+	for i := range single.Flows {
+		if single.Flows[i].ID != f.ID {
+			single.Flows[i].Start = clock.Time(10 * clock.Second)
 		}
 	}
-	alone := mustSimulate(t, &p).flows[f.ID]
-	took := alone.life.length()
-	if f.scope == slowestRequest {
-		took = alone.row.Slowest
+	took, alone := f.took, mustSimulate(t, &single).flows[f.ID]
+	// A fault hits other packets when the flow is alone, perhaps its last one. Both runs
+	// are then repeated without that fault, so that they differ only in the sharing.
+	for alone.countRecords(record.FaultHit) > 0 {
+		for hit := range alone.recordsOf(record.FaultHit) {
+			name := alone.run.faultOf(hit).Name
+			shared.Faults = slices.DeleteFunc(slices.Clone(shared.Faults), func(x plan.Fault) bool { return x.Name == name })
+		}
+		single.Faults = shared.Faults
+		took, alone = measure(mustSimulate(t, &shared).flows[f.ID]), mustSimulate(t, &single).flows[f.ID]
 	}
-	// Alone, it can meet a fault that hit another flow before, or lose its last packet
-	// to one and wait for a timeout.
-	hits := alone.countRecords(record.FaultHit)
-	unluckier := hits > f.countRecords(record.FaultHit) || hits > 0 && alone.countRecords(record.Timeout) > f.countRecords(record.Timeout)
-	if !unluckier && took > f.took-f.excessTime()/4 {
+	if excess := took - f.expected; excess < f.excessTime()/4 || measure(alone) > took-excess/4 {
 		story := diagnoseFlow(f).flowStory()
-		t.Errorf("%s: alone it still takes %v: %s", label, took, story.String())
+		t.Errorf("%s: it takes %v with the others, and alone still %v: %s", label, took, measure(alone), story.String())
 	}
 }
 

@@ -310,6 +310,14 @@ func (f *flow) dataSender() *plan.Device {
 	return f.run.plan.RNIC(f.From)
 }
 
+// dataReceiver returns the RNIC that receives the payload.
+func (f *flow) dataReceiver() *plan.Device {
+	if f.isRead() {
+		return f.run.plan.RNIC(f.From)
+	}
+	return f.run.plan.RNIC(f.To)
+}
+
 // ownRecords returns the records of the flow in time order. If several flows
 // share the QP, it returns the QP's records during this flow's life.
 func (f *flow) ownRecords() []record.Record {

@@ -105,7 +105,7 @@ func (r *Run) verifyAdvice(ctx context.Context, advice *Advice, before *diagnosi
 	return nil
 }
 
-// hasImproved reports whether a flow's trouble is gone or its delay at least halved.
+// hasImproved reports whether a flow's trouble is gone or its avoidable delay at least halved.
 func hasImproved(before, after *diagnosis) bool {
 	switch {
 	case after.severity >= stuck:
@@ -121,7 +121,25 @@ func hasImproved(before, after *diagnosis) bool {
 	}
 	delay := ratioOf(after.activeTime(), after.idleFabricTime()) - 1
 	lossesGone := before.countRecords(record.Retransmit) > 0 && after.countRecords(record.Retransmit) == 0
-	return delay <= (before.slowdown()-1)/2 || lossesGone && delay <= before.slowdown()-1
+	goal := (before.slowdown() - 1) / 2
+	if before.class == ThrottledDCQCN {
+		// No setting removes the delay of sharing the receiver, so halving the rest is enough.
+		const minGain = 0.2
+		goal = min(goal+before.incastDelay()/2, (1-minGain)*(before.slowdown()-1))
+	}
+	return delay <= goal || lossesGone && delay <= before.slowdown()-1
+}
+
+// incastDelay estimates the unavoidable delay of f, relative to its time on an idle
+// fabric, if it shares its receiver evenly with the flows that start during its life.
+func (f *flow) incastDelay() float64 {
+	var bytes int64
+	for _, other := range f.run.flows {
+		if other != f && other.dataReceiver() == f.dataReceiver() && other.row.First >= f.row.First && other.row.First < f.row.Last {
+			bytes += min(other.row.BytesDone, f.row.BytesDone)
+		}
+	}
+	return float64(bytes) / float64(max(f.row.BytesDone, 1))
 }
 
 // describeRerun states the flow's outcome in a rerun, in the scope of the original trouble.
