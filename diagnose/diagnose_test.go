@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"fmt"
 	"math"
 	"strings"
 	"testing"
@@ -43,23 +44,47 @@ func TestGallery(t *testing.T) {
 		"stuck-in-a-paused-buffer":    cause.PauseStorm,
 	} {
 		t.Run(name, func(t *testing.T) {
-			p, _, err := topology.Load(topology.LoadOptions{Files: []string{"../examples/disasters/" + name + ".yaml"}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			counters, run, err := tally.Simulate(t.Context(), p, math.MaxUint64)
-			if err != nil {
-				t.Fatal(err)
-			}
-			c := &collector{Tally: counters, stretch: 1, seconds: tally.Seconds(clock.Duration(run.VirtualNS))}
-			r, err := Counters(t.Context(), c.collectMoments(), Options{Fabric: p})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if t.Log(r.formatVerdict()); r.Causes[0].Kind != want {
+			if r := diagnoseExample(t, name); r.Causes[0].Kind != want {
 				t.Errorf("want %s first:\n%s", want, r.Text())
 			}
 		})
+	}
+}
+
+// diagnoseExample runs a file of the gallery and diagnoses its counters.
+func diagnoseExample(t *testing.T, name string, sets ...string) *Report {
+	t.Helper()
+	p, _, err := topology.Load(topology.LoadOptions{Files: []string{"../examples/disasters/" + name + ".yaml"}, Sets: sets})
+	if err != nil {
+		t.Fatal(err)
+	}
+	counters, run, err := tally.Simulate(t.Context(), p, math.MaxUint64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &collector{Tally: counters, stretch: 1, seconds: tally.Seconds(clock.Duration(run.VirtualNS))}
+	r, err := Counters(t.Context(), c.collectMoments(), Options{Fabric: p})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Log(r.formatVerdict())
+	return r
+}
+
+// Whether a cable holds a frame at the moment of a reload is a matter of chance.
+func TestReloadAtAnyTime(t *testing.T) {
+	for us := 100; us <= 700; us += 100 {
+		r := diagnoseExample(t, "spine-reload", fmt.Sprintf("faults=[device-down spine1 at=%dus for=2ms hold=100us]", us))
+		if first := r.Causes[0]; first.Kind != cause.SwitchDown || first.Where[0] != "spine1" {
+			t.Errorf("at %d us: want a reload of spine1 first:\n%s", us, r.Text())
+		}
+	}
+	// The leaves also avoid a spine that has lost one of its two links.
+	for _, at := range []string{"200us", "500us"} {
+		r := diagnoseExample(t, "spine-reload", "faults=[link-down spine1:1 for=3ms hold=100us at="+at+"]")
+		if r.Causes[0].Kind == cause.SwitchDown {
+			t.Errorf("at %s: a link outage is taken for a reload:\n%s", at, r.Text())
+		}
 	}
 }
 

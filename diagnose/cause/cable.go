@@ -202,15 +202,36 @@ func (s *survey) examineOutage(p tally.Port, discards tally.Value) {
 	}}
 }
 
+// detourShare is the share of its ECMP group's mean below which a port seems to have been avoided.
+const detourShare = 0.75
+
+// averageGroup returns the mean number of frames that the ports in the ECMP group of p sent.
+func (s *survey) averageGroup(p tally.Port) (mean float64) {
+	group := s.findGroup(p)
+	for _, member := range group {
+		mean += s.countFrames(member) / float64(len(group))
+	}
+	return mean
+}
+
+// measureDetour returns the number of neighbouring ports that sent d less than the mean
+// of their ECMP groups, and the share of that mean that they sent.
+func (s *survey) measureDetour(d *plan.Device) (ports int, share float64) {
+	var sent, expected float64
+	for _, p := range tally.PortsOf(d) {
+		if peer := s.Peer(p); !s.IsRNIC(peer) {
+			if frames, mean := s.countFrames(peer), s.averageGroup(peer); frames > 0 && frames < mean {
+				ports, sent, expected = ports+1, sent+frames, expected+mean
+			}
+		}
+	}
+	return ports, sent / max(1, expected)
+}
+
 // weighDetour checks whether ECMP moved traffic from the cable at p to its alternatives.
 func (s *survey) weighDetour(h *Hypothesis, p tally.Port) {
 	for _, end := range []tally.Port{p, s.Peer(p)} {
-		group := s.findGroup(end)
-		mean := 0.0
-		for _, member := range group {
-			mean += s.countFrames(member) / float64(len(group))
-		}
-		if frames := s.countFrames(end); frames > 0 && frames < 0.75*mean {
+		if frames, mean := s.countFrames(end), s.averageGroup(end); frames > 0 && frames < detourShare*mean {
 			h.weighIf(true, 2, "%s sent only %.0f %% of the mean of its ECMP group", s.Name(end), 100*frames/mean)
 			return
 		}
@@ -232,7 +253,14 @@ func (s *survey) examineReload(d *plan.Device) {
 			losing++
 		}
 	}
-	if failed+losing < max(2, len(d.Ports)*3/4) && !s.Get(tally.Port{Dev: d.ID, Port: 1}, tally.RxFrames).Partial {
+	// Short cables hold too few frames to show a loss on every link. But neighbours avoid
+	// a dead switch, and unlike one that has lost a link or a route, it stops discarding.
+	const inFlightPerPort = 4
+	most, discards := max(2, len(d.Ports)*3/4), s.Sum(s.findDiscardingPorts(d), tally.InDrops)
+	avoiding, share := s.measureDetour(d)
+	avoided := failed == 0 && avoiding >= most && share < detourShare &&
+		discards.Rose() && discards.Amount <= float64(inFlightPerPort*len(d.Ports))
+	if failed+losing < most && !avoided && !s.Get(tally.Port{Dev: d.ID, Port: 1}, tally.RxFrames).Partial {
 		return
 	}
 	h := s.suspectDevice(SwitchDown, d, symptoms...)
@@ -241,7 +269,9 @@ func (s *survey) examineReload(d *plan.Device) {
 	kept := s.Get(tally.Port{Dev: d.ID, Port: 1}, tally.RxFrames)
 	h.weighIf(s.Seconds >= rebootSeconds && kept.IsExact() && failed < len(d.Ports), -10, "a reload would have reset its counters: %v", kept)
 	h.weighIf(losing > 1, 7, "%d of its %d links lost frames", losing, len(d.Ports))
-	h.weighIf(failed <= 1 && losing <= 1, 2, "its counters were reset or interrupted")
+	h.weighIf(avoided, 4, "%d of its %d links received only %.0f %% of the mean of their ECMP groups", avoiding, len(d.Ports), 100*share)
+	h.weighIf(avoided, 3, "it discarded no more frames than were in flight at one moment: %v", discards)
+	h.weighIf(failed <= 1 && losing <= 1 && !avoided, 2, "its counters were reset or interrupted")
 	s.weighLoss(h)
 	h.Recipe.Faults = func(scale Scale) []string {
 		return []string{fmt.Sprintf("device-down %s %s", d.Name, s.placeOutage(scale))}

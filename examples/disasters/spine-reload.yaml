@@ -15,7 +15,7 @@ rnics: {all: {mtu: 4096, qp: {timeout: 8}}}
 workload:
   - {name: perm, pattern: permutation, shift: 4, verb: write, size: 1MB, count: 20}
 faults:
-  - device-down spine1 name=reload at=100us for=2ms hold=100us
+  - device-down spine1 name=reload at=300us for=2ms hold=100us
 expect:
   - verdict == "complete"
   - flows["perm"].failed == 0
