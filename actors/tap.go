@@ -27,9 +27,17 @@ func (e *Engine) TapTo(d int32, p int) *Tap {
 	}
 	t := &Tap{channel: c, nextFrame: c.popped, nextLate: c.latePublished - uint64(len(c.late))}
 	if e.Stride >= minRound {
-		t.next, c.tap, c.slowPublish = c.tap, t, true
+		t.StartBuffering()
 	}
 	return t
+}
+
+// StartBuffering makes t keep frames until the next Read, even if the engine runs no
+// rounds. Read may then be called less often than after every step.
+func (t *Tap) StartBuffering() {
+	t.Close()
+	c := t.channel
+	t.next, c.tap, c.slowPublish = c.tap, t, true
 }
 
 // Close detaches the tap from its cable.

@@ -63,8 +63,11 @@ type Options struct {
 	Sampler *Sampler
 	Sample  func(t clock.Time, f *Fabric)
 	// Between, if set, is called before each window and after Records. It must
-	// not modify the fabric. It turns skipping off.
+	// not modify the fabric. It turns skipping off, unless CountWatched is set.
 	Between func(start clock.Time, n uint64)
+	// CountWatched, if set, returns the number of frames so far that Between had to
+	// see. Periods without such frames may be skipped.
+	CountWatched func() uint64
 	// Stops lists callbacks in ascending order of time. They do not affect the
 	// result. Run skips those after the end of the run.
 	Stops []Pause

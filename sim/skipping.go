@@ -25,7 +25,7 @@ const (
 // something other than the plan drives the fabric.
 func (f *Fabric) configureSkipping(o *Options, memory *budget) {
 	e := f.Engine
-	if o.Skipping == SkipNever || f.Plan.Run.NoSkipping || o.Between != nil {
+	if o.Skipping == SkipNever || f.Plan.Run.NoSkipping || o.Between != nil && o.CountWatched == nil {
 		return
 	}
 	if f.Plan.Run.Until == plan.UntilStopped || e.Outside != nil || e.Gate != nil || f.mayFastForward() {
@@ -33,6 +33,9 @@ func (f *Fabric) configureSkipping(o *Options, memory *budget) {
 	}
 	f.skipper = skip.New(f.Plan, e, func(bytes int64) bool { return memory.exceededLimit(bytes) == 0 })
 	f.skipper.Eager = o.Skipping == SkipEagerly
+	if o.CountWatched != nil {
+		f.skipper.CountWatched = o.CountWatched
+	}
 	if o.Sample != nil || f.history.keep {
 		f.skipper.NextSample = f.history.schedules[sampleSchedule].Next
 	}

@@ -38,3 +38,13 @@ func TestBoundsMatchEnumeration(t *testing.T) {
 		}
 	}
 }
+
+func TestEitherAllowsOneValueToChange(t *testing.T) {
+	for _, c := range []struct{ x, y, want int64 }{
+		{0, 0, unbounded}, {3, 0, unbounded}, {0, -3, unbounded}, {3, 3, 0}, {1, -1, 0},
+	} {
+		if got := boundGuard(snap.Either, line{10, c.x}, line{500, c.y}); got != c.want {
+			t.Errorf("steps %d and %d: bound %d, want %d", c.x, c.y, got, c.want)
+		}
+	}
+}

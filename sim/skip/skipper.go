@@ -10,10 +10,13 @@ import (
 )
 
 // A Skipper runs an engine and skips the periods that it can prove. The engine must
-// host every device and have no Gate, Outside or taps.
+// host every device and have no Gate or Outside. Taps miss the frames of skipped periods.
 type Skipper struct {
 	// NextSample, if set, returns the next time whose state an observer must see.
 	NextSample func() clock.Time
+	// CountWatched returns the number of frames so far that an observer had to see. A
+	// period that contains such a frame is not skipped. The default returns 0.
+	CountWatched func() uint64
 	// Eager makes the Skipper ignore the cost of searching and skip as often as it
 	// can, which is useful in tests.
 	Eager bool
@@ -37,6 +40,7 @@ type Skipper struct {
 // whole fabric, it asks hasRoom whether the run can spare that many bytes.
 func New(pl *plan.Plan, e *actors.Engine, hasRoom func(bytes int64) bool) *Skipper {
 	s := &Skipper{plan: pl, engine: e, hasRoom: hasRoom, scanner: scanner{engine: e}}
+	s.CountWatched = func() uint64 { return 0 }
 	s.initSearch()
 	return s
 }
@@ -105,8 +109,9 @@ func (s *Skipper) provePeriod(now clock.Time, length clock.Duration) {
 // confirmPeriod simulates the second period of p, which covers all devices, and then skips.
 func (s *Skipper) confirmPeriod(p *period, hopsPerPeriod int64) {
 	s.search.proving = true
+	watched := s.CountWatched()
 	s.scheduleAction(p.timeAfter(provingPeriods), func(now clock.Time) {
-		if s.hasProgressed(p.timeAfter(1)) && p.confirmSteps(&s.scanner) {
+		if s.CountWatched() == watched && s.hasProgressed(p.timeAfter(1)) && p.confirmSteps(&s.scanner) {
 			s.skipPeriods(now, p, hopsPerPeriod)
 		} else {
 			s.resumeSearch(p.limiter)

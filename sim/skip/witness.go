@@ -34,6 +34,7 @@ const (
 func (w *witness) attachTap(e *actors.Engine) {
 	w.close()
 	w.tap = e.TapTo(w.cable.Peer, int(w.cable.PeerPort))
+	w.tap.StartBuffering()
 	w.tap.Read(func(*wire.Frame) {})
 }
 
