@@ -255,10 +255,11 @@ func (s *survey) examineReload(d *plan.Device) {
 	}
 	// Short cables hold too few frames to show a loss on every link. But neighbours avoid
 	// a dead switch, and unlike one that has lost a link or a route, it stops discarding.
+	// The packets that take the detour then cause NAKs.
 	const inFlightPerPort = 4
 	most, discards := max(2, len(d.Ports)*3/4), s.Sum(s.findDiscardingPorts(d), tally.InDrops)
 	avoiding, share := s.measureDetour(d)
-	avoided := failed == 0 && avoiding >= most && share < detourShare &&
+	avoided := failed == 0 && avoiding >= most && share < detourShare && !s.Sum(s.rnics, tally.NAKs).IsZero() &&
 		discards.Rose() && discards.Amount <= float64(inFlightPerPort*len(d.Ports))
 	if failed+losing < most && !avoided && !s.Get(tally.Port{Dev: d.ID, Port: 1}, tally.RxFrames).Partial {
 		return
