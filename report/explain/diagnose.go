@@ -179,8 +179,14 @@ func (d *diagnosis) explainDelay() {
 			return
 		}
 	}
-	causes = append(causes, f.slowLinkCause(), f.slowReceiverCause(f.focus), f.limitCause(), f.hostCause(), f.delayCause(f.focus), f.duplicateCause(),
-		f.pauseCause(f.focus), f.dcqcnCause(), f.swiftCause(), f.sendQueueCause(), f.sharedRateCause(), f.sharingCause(f.focus), f.lostAckCause())
+	limit, held, sharing := f.limitCause(), f.delayCause(f.focus), f.sharingCause(f.focus)
+	if limit.cost > 0 && held.cost > 0 {
+		// A flow at its limit stands still while a packet is held. Sharing, whose cost
+		// is only an upper bound, can explain no more than the rest.
+		sharing.cost = min(sharing.cost, max(excess-limit.cost-held.cost, 0))
+	}
+	causes = append(causes, f.slowLinkCause(), f.slowReceiverCause(f.focus), limit, f.hostCause(), held, f.duplicateCause(),
+		f.pauseCause(f.focus), f.dcqcnCause(), f.swiftCause(), f.sendQueueCause(), f.sharedRateCause(), sharing, f.lostAckCause())
 	var covered clock.Duration
 	for i := range causes {
 		covered += min(causes[i].cost, excess)

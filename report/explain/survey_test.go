@@ -173,12 +173,12 @@ func TestSurveyOfChaos(t *testing.T) {
 		{"switches.all.pfc.priorities=[]", "rnics.all.ack=every", "rnics.all.congestion=none"},
 		{"rnics.all.congestion=swift", "rnics.all.mtu=4096", "switches.all.ecmp.spray=packet"},
 	}
-	seeds := 100
-	if fullSurvey {
-		seeds = 500
-	}
+	const heldAckSeed = 445 // a delayed ACK, not the shared port, slows a flow with window 1
 	counts, clean := survey{}, make([]*result.Result, len(workloads)*len(variants))
-	for seed := range seeds {
+	for seed := range 500 {
+		if seed >= 100 && seed != heldAckSeed && !fullSurvey {
+			continue
+		}
 		p := mustParse(t, twoRacks+"workload: "+strings.ReplaceAll(workloads[seed%len(workloads)], "\t", ""), variants[seed%len(variants)]...)
 		if seed < len(clean) {
 			clean[seed] = mustSimulate(t, p).result
