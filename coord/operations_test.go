@@ -119,6 +119,26 @@ func TestLostMajorityWaitsForRecovery(t *testing.T) {
 	must2(other.cl.Blob(deadline(t), other.wait(id).Slots[2].Done.Parts))
 }
 
+// The recovered ledger lists the lost coordinators as up. Making them voters before
+// they return would lose the quorum again.
+func TestRecoveredCoordinatorRunsAlone(t *testing.T) {
+	coord.SkipRaftRace(t)
+	t.Parallel()
+	c := newCluster(t, relays{}, false)
+	id := c.startPausedRun()
+	for _, name := range []string{"a", "b", "c"} {
+		c.kill(name)
+	}
+	must2(coord.Recover("b", filepath.Join(c.dir, "b"), nil))
+	c.start("b", true, 3, nil)
+	c.finishPausedRun(id)
+	for _, name := range []string{"a", "c"} {
+		check(t, os.RemoveAll(filepath.Join(c.dir, name)))
+		c.start(name, true, 3, nil)
+	}
+	c.until("three voters", func(s *coord.Status) bool { return s.Quorum && len(s.Voters) == 3 })
+}
+
 func TestRunSurvivesNewBuildsButWaitsForItsModel(t *testing.T) {
 	coord.SkipRaftRace(t)
 	t.Parallel()

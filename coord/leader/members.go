@@ -30,7 +30,7 @@ type Contact struct {
 	Heartbeat
 	At           time.Time // when it arrived
 	leavingSince time.Time
-	steadySince  time.Time // start of the current series of heartbeats
+	steadySince  time.Time // start of the current series of heartbeats; zero if none has arrived
 }
 
 // ObserveHeartbeat records a heartbeat.
@@ -62,10 +62,11 @@ func (l *Leader) Contacts() map[string]Contact {
 	return maps.Clone(l.contacts)
 }
 
-// RecentContacts is like Contacts, but omits silent members.
+// RecentContacts is like Contacts, but omits members that are silent or known only
+// from the ledger.
 func (l *Leader) RecentContacts() map[string]Contact {
 	contacts := l.Contacts()
-	maps.DeleteFunc(contacts, func(_ string, c Contact) bool { return time.Since(c.At) >= l.cfg.Silence })
+	maps.DeleteFunc(contacts, func(_ string, c Contact) bool { return c.steadySince.IsZero() || time.Since(c.At) >= l.cfg.Silence })
 	return contacts
 }
 
