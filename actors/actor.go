@@ -27,6 +27,8 @@ type Actor interface {
 //
 // Work means any event that is not periodic. Periodic events (PFC refreshes,
 // watchdog polls, samples) can recur forever, so they do not keep a run alive.
+// An event that removes the last pending work must set LastWork. Otherwise the run
+// would end in its own past, and its last events would depend on the windows.
 type Status struct {
 	Next         clock.Time // earliest pending event, not counting arrivals
 	NextWork     clock.Time // earliest pending work, not counting arrivals

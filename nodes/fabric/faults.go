@@ -81,6 +81,9 @@ func (s *Switch) nextFaultEvent() clock.Time { return min(s.faults.Next(), s.fau
 // applyFaults handles the fault events due at now, then receives the frames that
 // faults have delayed until now.
 func (s *Switch) applyFaults(now clock.Time) {
+	if s.faults.NextWork() <= now {
+		s.lastWork = now
+	}
 	for _, e := range s.faults.Step(now) {
 		switch e.Phase {
 		case fault.LinkDown, fault.LinkUp, fault.Rejoined:
@@ -101,7 +104,6 @@ func (s *Switch) applyFaults(now clock.Time) {
 		if !ok {
 			return
 		}
-		s.lastWork = now
 		s.receiveFrame(now, &s.ports[number-1], &f, false)
 	}
 }
@@ -167,7 +169,6 @@ func (s *Switch) sendStormPauses(now clock.Time, storm *fault.Spec) {
 func (s *Switch) injectFrame(now clock.Time, spec *fault.Spec) {
 	p, f := &s.ports[max(spec.Port, 1)-1], spec.Forged.Frame
 	f.At = now
-	s.lastWork = now
 	if spec.Dir == plan.In {
 		if !f.IsPause() {
 			p.counters.RxInjected.add(f.Len)

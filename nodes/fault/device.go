@@ -144,21 +144,21 @@ func cmpState(a, b *faultState) int {
 	return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Index, b.Index))
 }
 
-// Clear ends the fault with the given index at t. A fault that has not started
-// is cancelled.
+// Clear ends the fault with the given index at t, as if it had been scheduled to
+// end then. The effect does not depend on how long before t Clear is called.
 func (d *Device) Clear(index int32, t clock.Time) {
 	for _, st := range d.faults {
 		if st.Index != index || st.stage == ended {
 			continue
 		}
-		if st.stage == planned {
-			st.stage, st.next, st.endedAt = ended, clock.Never, t
-			continue
-		}
 		c := *st.Spec
 		c.Until = min(c.Until, t)
 		st.Spec = &c
-		st.next = min(st.next, t)
+		if st.withdrawn && st.Kind != roce.FaultLinkFlap {
+			st.next = st.recoveryTime()
+		} else {
+			st.next = min(st.next, t)
+		}
 		d.next = min(d.next, st.next)
 	}
 }
@@ -180,7 +180,8 @@ func (d *Device) NextFault() clock.Time {
 }
 
 // NextWork returns when the next held or injected frame is due. These frames
-// keep a run alive, whereas the start or end of a fault does not.
+// keep a run alive, whereas the start or end of a fault does not. The caller must
+// record work at that time, even if the injection has been cleared meanwhile.
 func (d *Device) NextWork() clock.Time {
 	t := d.held.earliestDue()
 	for _, st := range d.faults {
@@ -230,6 +231,8 @@ func (d *Device) advanceFault(st *faultState, now clock.Time) {
 		st.withdrawn, st.next = false, clock.Never
 		st.stage, st.endedAt = ended, st.Until
 		d.queueTransition(st, Restored)
+	case st.isRemote(d.id) && now >= st.Until: // cleared before the withdrawal
+		st.stage, st.endedAt, st.next = ended, st.Until, clock.Never
 	case st.isRemote(d.id) && st.stage == active:
 		st.withdrawn, st.next = true, st.recoveryTime()
 		d.queueTransition(st, Withdrawn)
@@ -262,7 +265,7 @@ func (d *Device) startFault(st *faultState, now clock.Time) {
 	}
 	st.stage, st.next = active, st.Until
 	if st.isRemote(d.id) {
-		st.next = now.Add(st.Withdraw)
+		st.next = min(now.Add(st.Withdraw), st.Until)
 		return
 	}
 	d.recordTransition(st, record.FaultStart, now)

@@ -30,7 +30,8 @@ func pairPlan() *plan.Plan {
 	p.Devices = []plan.Device{
 		{
 			ID: 0, Kind: plan.Leaf, Name: "leaf1", Num: 1, Ports: []plan.Port{port(1, 1, 1), port(2, 2, 1)},
-			Route: []int16{0, 1}, Groups: [][]uint16{{1}, {2}}, Switch: &plan.Switch{Boot: 10 * us},
+			Route:  plan.RouteTable{Hosts: []plan.HostRoute{{Group: 0}, {Group: 1}}, Subnets: []int16{plan.Attached}},
+			Groups: [][]uint16{{1}, {2}}, Switch: &plan.Switch{Boot: 10 * us},
 		},
 		{ID: 1, Kind: plan.RNIC, Name: "rnic1", Num: 1, Ports: []plan.Port{port(1, 0, 1)}, NIC: &plan.NIC{Quanta: 65535}},
 		{ID: 2, Kind: plan.RNIC, Name: "rnic2", Num: 2, Ports: []plan.Port{port(1, 0, 2)}, NIC: &plan.NIC{Quanta: 65535}},

@@ -62,6 +62,9 @@ func (r *RNIC) updateWireFaults() {
 // stepFaults applies the fault events at now and releases the delayed frames that
 // are due.
 func (r *RNIC) stepFaults(now clock.Time) {
+	if r.faults.schedule.NextWork() <= now {
+		r.lastWork = now
+	}
 	for _, e := range r.faults.schedule.Step(now) {
 		switch e.Phase {
 		case fault.LinkDown, fault.LinkUp:
@@ -156,7 +159,7 @@ func (r *RNIC) sendStormPause(now clock.Time, spec *fault.Spec) {
 // does not occupy the port.
 func (r *RNIC) injectFrame(now clock.Time, spec *fault.Spec) {
 	f, p := spec.Forged.Frame, r.portByNumber(spec.Port)
-	f.At, r.lastWork = now, now
+	f.At = now
 	switch inbound := spec.Dir == plan.In; {
 	case inbound:
 		if !f.IsPause() {
