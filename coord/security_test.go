@@ -82,9 +82,8 @@ func TestSecureCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	foreign := must[*tls.Config](t)(pki.Load(filepath.Join(other, pki.CAFile), filepath.Join(other, "localhost.pem"), filepath.Join(other, "localhost.key")))
-	if _, err := client.Dial(natsbus.Dialer{URL: url, Seed: user, TLS: foreign}); err == nil {
-		t.Error("connected with a certificate of another authority")
-	}
+	_, err = client.Dial(natsbus.Dialer{URL: url, Seed: user, TLS: foreign})
+	wantError(t, err, "--tls-ca may be outdated")
 	if _, err := client.Dial(natsbus.Dialer{URL: url, Seed: filepath.Join(other, pki.UserSeed), TLS: own}); err == nil {
 		t.Error("connected with a key of another cluster")
 	}

@@ -94,6 +94,8 @@ func (c *credentials) explainRefusal(err error) error {
 	closed := errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF)
 	const causes = "it may be missing, revoked, expired or from another authority; ask the cluster's administrator for a new one"
 	switch verified := c.verified.Swap(false); {
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return errors.New("the server's certificate is signed by an unknown authority: --tls-ca may be outdated or belong to another cluster; ask the cluster's administrator for the current ca.pem")
 	case verified && alerted:
 		return fmt.Errorf("the server refused the client certificate (%w): %s", op.Err, causes)
 	case verified && closed:

@@ -52,7 +52,7 @@ func (e *Entry) describeCommand() string {
 			switch {
 			case f.Clear:
 				faults = append(faults, "clear "+f.Name)
-			case f.For > 0:
+			case f.For > 0 && (f.Parsed == nil || f.Parsed.For == 0): // the text lacks the duration
 				faults = append(faults, fmt.Sprintf("inject %s for %v", f.Text, f.For))
 			default:
 				faults = append(faults, "inject "+f.Text)
