@@ -84,8 +84,8 @@ type Engine struct {
 	// It may read the actors but must not modify them.
 	Observe func(start clock.Time, n uint64)
 	// Collect is Observe and Cut for one slot of a cluster. It is called before each
-	// window or round of a stretch with its start, and returns a later time that it
-	// must not cross. After the stretch it is called with the last instant executed.
+	// window or round of a stretch with its start, and returns a later time that the
+	// engine must not cross. After the stretch, Collect is called with the last instant executed.
 	Collect func(at clock.Time) (cut clock.Time)
 	// Ending is called once, instead of Observe, when the run ends. All events
 	// before at have been executed.

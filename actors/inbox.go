@@ -23,14 +23,14 @@ type Inbox struct {
 	claims []claim    // indexed by the number of the claimed port
 }
 
-// A claim names the first frame that wanted a port at some time.
+// A claim records the first channel that sent a frame to an egress port at one instant.
 type claim struct {
 	at     clock.Time
 	winner *channel
 }
 
 // Claim reports that the frame just taken, which arrived at now on port ingress,
-// wants to leave on port egress.
+// is routed to port egress.
 //
 // The inbox acts as a least-recently-granted arbiter. Among simultaneous arrivals,
 // the port whose last win is oldest goes first. A port wins when its frame claims

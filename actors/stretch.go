@@ -16,7 +16,7 @@ import (
 //
 // docs/adr/0016-steps-and-islands.md defines the rules S1 to S6 and proves them.
 
-// A Placement tells an engine which slot of a divided fabric it runs.
+// A Placement identifies the slot of a divided fabric that an engine runs.
 type Placement struct {
 	Division
 	Owner []int32 // slot index by device

@@ -34,7 +34,7 @@ var gcState struct {
 	sync.Mutex
 	runs     int
 	spare    int64 // total heap growth allowed to the built runs
-	expected int64 // total of the built runs
+	expected int64 // total expected heap of the built runs
 	before   int   // previous GC percentage, restored after the last run
 	retuning bool  // a cleanup awaits the next collection
 	pending  int   // percentage that applies after the first collection; 0 without DelayFirstGC

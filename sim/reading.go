@@ -98,7 +98,7 @@ func (w *forwarder) surveyFaults() (next clock.Time, obstacle steady.Obstacle) {
 		faults.Status(func(index int32, _ uint64, started bool, end clock.Time) {
 			ft := &w.Plan.Faults[index]
 			// Omitted packets take no numbers, so a fault that names one would miss it.
-			numbered := ft.Match.HasPSN || ft.Match.PSNIndex != 0 || ft.Match.Ordinal != 0 || ft.Kind == roce.FaultInject
+			numbered := ft.Match.IsNumbered() || ft.Kind == roce.FaultInject
 			if end == clock.Never && (numbered || started && !slices.Contains(constantFaults, ft.Kind)) {
 				obstacle = steady.Obstacle("fault " + ft.Name + " needs every frame")
 			}

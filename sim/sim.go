@@ -198,9 +198,6 @@ func (f *Fabric) Schedule(ft *plan.Fault, index int32) error {
 	return nil
 }
 
-// hugeDevices is the fabric size from which devices no longer fit the CPU caches.
-const hugeDevices = 512
-
 // batchWindows is the maximum number of windows between observer calls.
 const batchWindows = 64
 

@@ -18,7 +18,7 @@ const (
 	recheckInterval = 20 * time.Millisecond
 )
 
-// A File holds the lanes of one receiver. Only its owner's user can open it.
+// A File holds the lanes of one receiver. Only the user who created it can open it.
 type File struct {
 	Lanes []Lane // by sender
 

@@ -127,19 +127,19 @@ func (l *Lane) Expect(n uint64) {
 }
 
 // Take removes message n and appends it to buf. If the message does not arrive
-// within patience, Take returns false, and the sender will get [Unnoticed].
+// within timeLimit, Take returns false, and the sender will get [Unnoticed].
 //
 // To the Go scheduler, waiting looks like computing: the thread keeps its
-// processor, because handing it over costs more than a message. Patience should
+// processor, because handing it over costs more than a message. The limit should
 // therefore not exceed a few milliseconds.
-func (l *Lane) Take(n uint64, buf []byte, patience time.Duration) (_ []byte, ok bool) {
+func (l *Lane) Take(n uint64, buf []byte, timeLimit time.Duration) (_ []byte, ok bool) {
 	l.access(func(c *control) {
 		cell := &c.cell[n%cells]
-		if l.Spin && patience > 0 && cell.stamp.Load() != n+1 {
+		if l.Spin && timeLimit > 0 && cell.stamp.Load() != n+1 {
 			l.spinFor(&cell.stamp, n+1)
 		}
 		for start := time.Now(); cell.stamp.Load() != n+1; {
-			left := patience - time.Since(start)
+			left := timeLimit - time.Since(start)
 			if left <= 0 {
 				c.receiver.Store(away)
 				break

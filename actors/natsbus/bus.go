@@ -1,6 +1,8 @@
 // Package natsbus carries the frames of a run between processes over core NATS.
-// Each process sends one batch per window and peer, identified by run, source,
-// destination and window. NATS may lose, duplicate and reorder messages, so
+// Each process sends one batch per exchange and peer, identified by run, source,
+// destination and the exchange's number, which the header calls its window.
+//
+// NATS may lose, duplicate and reorder messages, so
 // receivers send NAKs and senders retain batches to retransmit them. A gap that
 // cannot be repaired is a [GapError], and a duplicate with different content is
 // a [DivergedError]. Processes on one machine can pass batches through shared

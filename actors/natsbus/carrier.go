@@ -29,7 +29,7 @@ type Config struct {
 	GoneTimeout time.Duration
 	Retain      int // total bytes of sent batches to keep in memory; defaults to 256 MiB
 	// Hub makes process 0 merge the summaries and omits empty batches between
-	// the others. That takes about 2 × Procs messages per window instead of
+	// the others. That takes about 2 × Procs messages per exchange instead of
 	// Procs², but one more hop. All processes must agree on it.
 	Hub bool
 	Dir string // directory for batches beyond Retain; if empty, exceeding Retain is an error
@@ -306,7 +306,7 @@ func (c *Carrier) findArrived(src int, n uint64) *assembly {
 
 // awaitBatch returns batch n of src, which is valid until the next call for src.
 func (c *Carrier) awaitBatch(ctx context.Context, src int, n uint64) (*assembly, error) {
-	if c.shared != nil { // replayed batches must be compared even if the lanes never run dry
+	if c.shared != nil { // replayed batches must be compared even if all others arrive through lanes
 		for range len(c.batchSub.C()) {
 			if err := c.receiveMessage(<-c.batchSub.C()); err != nil {
 				return nil, err

@@ -12,7 +12,7 @@ import (
 // hub is the process that merges summaries if Config.Hub is set.
 const hub = 0
 
-// MinProcsForHub is the number of processes from which Config.Hub pays. It adds a hop
+// MinProcsForHub is the number of processes from which Config.Hub is faster. A hub adds a hop
 // but avoids a quadratic number of messages.
 const MinProcsForHub = 5
 

@@ -9,8 +9,8 @@ import (
 	"github.com/rocemu/rocemu/clock"
 )
 
-// lanePatience is how long a carrier waits at a lane before it waits on the bus.
-const lanePatience = 5 * time.Millisecond
+// laneTimeout is how long a carrier waits at a lane before it waits on the bus.
+const laneTimeout = 5 * time.Millisecond
 
 // sharedMemory is the fast path to the peers on this machine (docs/adr/0017). Only
 // the first transmission of a batch uses it; NAKs, retransmissions and replays
@@ -79,11 +79,11 @@ func (c *Carrier) takeFromLane(src int, n uint64) *assembly {
 	if c.shared == nil {
 		return nil
 	}
-	p, patience := &c.shared.peers[src], time.Duration(0)
+	p, timeout := &c.shared.peers[src], time.Duration(0)
 	if p.active {
-		patience = lanePatience
+		timeout = laneTimeout
 	}
-	if p.message, p.active = c.shared.file.Lanes[src].Take(n, p.message[:0], patience); !p.active {
+	if p.message, p.active = c.shared.file.Lanes[src].Take(n, p.message[:0], timeout); !p.active {
 		return nil
 	}
 	h, content, err := parseHeader(p.message, c.cfg.Key, c.cfg.Procs)

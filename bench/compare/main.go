@@ -97,7 +97,7 @@ func parseArgs(args []string, progress io.Writer) (c *comparison, err error) {
 	flags := flag.NewFlagSet("compare [flags] [ROW | FILE.yaml]...", flag.ContinueOnError)
 	flags.SetOutput(progress)
 	flags.StringVar(&c.emuctl, "emuctl", "bin/emuctl", "measure this `program`")
-	flags.IntVar(&c.repeats, "n", 3, "run each program this many `times`, in turns")
+	flags.IntVar(&c.repeats, "n", 3, "run each program this many `times`, alternating between them")
 	flags.IntVar(&c.workers, "workers", 1, "`number` of emuctl's workers; 0 lets it choose")
 	flags.DurationVar(&c.timeout, "timeout", 30*time.Minute, "time limit of one run")
 	flags.StringVar(&c.dir, "keep", "", "keep the peers' input and output in this `directory`")

@@ -46,7 +46,7 @@ type outcome struct {
 	FastForward *result.FastForward `json:"fast_forward"`
 }
 
-// measureRow runs the programs in turns, so that a change in the machine's speed affects
+// measureRow runs the programs alternately, so that a change in the machine's speed affects
 // all of them.
 func (c *comparison) measureRow(ctx context.Context, r row) measuredRow {
 	ours := &series{name: "emuctl", command: []string{c.emuctl, r.verb}}
@@ -105,8 +105,8 @@ func (s *series) addRun(ctx context.Context, timeout time.Duration) error {
 	resetPeakMemory()
 	start := time.Now()
 	if err := cmd.Run(); err != nil {
-		lastWords := bytes.TrimSpace(stderr.Bytes()[max(stderr.Len()-500, 0):])
-		return fmt.Errorf("%s: %w\n%s", strings.Join(s.command, " "), cmp.Or(context.Cause(ctx), err), lastWords)
+		tail := bytes.TrimSpace(stderr.Bytes()[max(stderr.Len()-500, 0):])
+		return fmt.Errorf("%s: %w\n%s", strings.Join(s.command, " "), cmp.Or(context.Cause(ctx), err), tail)
 	}
 	state := cmd.ProcessState
 	s.wall = append(s.wall, time.Since(start).Seconds())

@@ -7,7 +7,7 @@ import (
 
 // The budget for the checkpoints of a live run.
 const (
-	checkpointTimeFactor = 5                     // interval per time that a checkpoint takes, mostly in the background
+	checkpointTimeFactor = 5                     // ratio of the interval to the duration of a checkpoint
 	intervalPerByte      = 500 * time.Nanosecond // 2 MB/s
 	intervalPerDevice    = 5 * time.Millisecond  // until the first measurement
 )

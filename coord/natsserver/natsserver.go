@@ -1,6 +1,6 @@
 // Package natsserver runs the NATS server of a long-lived cluster. Unlike a stock
-// server, it applies changed keys by itself, tells the members what is wrong with
-// its disk, and stores data again once the disk is repaired. Start at [Run].
+// server, it applies changed keys by itself, reports disk problems to the
+// members, and stores data again once the disk is repaired. Start at [Run].
 package natsserver
 
 import (
@@ -113,7 +113,7 @@ func (v *supervisor) serveUntilRestart(ctx context.Context) error {
 			v.Log.Error("cannot apply the changed keys", "err", err)
 		}
 		if err := v.reportProblem(s, len(o.Nkeys) > 0); err != nil {
-			v.Log.Warn("cannot tell the members about the disk", "err", err)
+			v.Log.Warn("cannot report the disk problem to the members", "err", err)
 		}
 	}
 }

@@ -18,7 +18,7 @@ type permitChecker struct {
 	replica *ledger.Replica
 
 	mu   sync.Mutex
-	used []string // those that are still in the ledger
+	used []string // redeemed permits that are still in the ledger
 }
 
 // redeemPermit returns an error unless the ledger has an unused permit for secret.

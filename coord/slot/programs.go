@@ -104,7 +104,7 @@ func (r *Runner) watchPrograms(ctx context.Context) <-chan struct{} {
 	return r.programs.Ready()
 }
 
-// requestLockstep gets the first program of a busy run its window. Programs cannot
+// requestLockstep requests a stretch of one window for the first program. Programs cannot
 // start in a longer stretch, such as the one that may begin at start.
 func (r *Runner) requestLockstep(ctx context.Context, start clock.Time) {
 	isLong := r.fabric.Engine().StretchEnd() > start.Add(r.initial.Window)

@@ -121,7 +121,7 @@ func (s *Switch) Snapshot(w *snap.Writer) {
 		snapshotTimer(w, id, s.timers.deadlineOf(id), s.timers.setDeadline)
 	}
 	s.snapshotWaits(w)
-	if w.Visitor == nil { // recordSeq tells a Visitor enough
+	if w.Visitor == nil { // a Visitor detects new records through recordSeq
 		w.Len(len(s.records))
 		for i := range s.records {
 			w.Record(&s.records[i])

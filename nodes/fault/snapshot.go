@@ -27,7 +27,7 @@ func (d *Device) Snapshot(w *snap.Writer) {
 }
 
 func (st *faultState) snapshot(w *snap.Writer) {
-	if m := &st.match; st.stage == active && (m.psn >= 0 || m.index != 0 || m.ordinal != 0) {
+	if st.stage == active && st.match.numbered {
 		w.Guard(snap.Idle, 1, 0) // the fault may be waiting for a frame of a later period
 	}
 	w.U32(uint32(st.Index))

@@ -71,7 +71,7 @@ func (r *RNIC) codeState(c codec) {
 	c.codeMachine(&r.np)
 	r.codeCounters(c)
 	r.codeSamples(c)
-	if !c.isVisiting() { // recordSeq tells a Visitor enough
+	if !c.isVisiting() { // a Visitor detects new records through recordSeq
 		codeSlice(c, &r.records, c.codeRecord)
 	}
 	r.codeFaults(c)

@@ -161,11 +161,11 @@ func (t Transfer) Outlook() Outlook {
 	if t.far.rc == nil {
 		return o
 	}
-	unsent, travelling := t.transportPair().Remainder()
+	unsent, inFlight := t.transportPair().Remainder()
 	independent := spec.Waits == nil && spec.Completed == 0 && spec.Arrived == 0 && spec.Interval == 0 && r.nic.Host.PerRequest == 0
 	o.Unsent, o.Continuous = unsent, unsent > 0 && independent && t.transportPair().CanHold(spec.Size)
 	if spec.Window == 1 {
-		o.GapPackets = 2 * int32(travelling+1) // a round trip
+		o.GapPackets = 2 * int32(inFlight+1) // a round trip
 	}
 	return o
 }

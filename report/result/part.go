@@ -106,7 +106,7 @@ func (l *Latencies) Add(flow int32, d clock.Duration) {
 // Len returns the number of latencies that are not folded.
 func (l *Latencies) Len() int { return len(l.Flow) }
 
-// Repeat is like [Samples.Extend].
+// Repeat is like [Samples.Repeat].
 func (l *Latencies) Repeat(n, back int, _ clock.Duration) {
 	l.Flow, l.Span = repeatColumn(l.Flow, n, back, 0), repeatColumn(l.Span, n, back, 0)
 }

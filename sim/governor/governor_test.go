@@ -96,6 +96,6 @@ func TestCrowdedMachine(t *testing.T) {
 		t.Errorf("%d trials in 2,000 samples, want at most 10", n)
 	}
 	if n := observe(New(2), freeCores(2), 2000, true); n < 1500 {
-		t.Errorf("two workers for only %d of 2,000 samples beside threads of low priority", n)
+		t.Errorf("two workers for only %d of 2,000 samples while low-priority threads run", n)
 	}
 }

@@ -34,7 +34,7 @@ func (s *Supervisor) scheduleFaults() {
 	for i := range s.plan.Faults {
 		f := &s.plan.Faults[i]
 		start := f.At.Add(-faultLead * s.window)
-		if m := &f.Match; m.HasPSN || m.PSNIndex > 0 || m.Ordinal > 0 || f.Params.Inject.QP != nil {
+		if f.Match.IsNumbered() || f.Params.Inject.QP != nil {
 			start = 0 // the fault counts packets, and replayed requests have none
 		}
 		heap.Push(&s.events, event{at: start, kind: startFault, id: int32(i), block: &block{Fault: f, index: int32(i)}})

@@ -89,7 +89,7 @@ func shareOf(cl *claim) (demand clock.Rate, load uint64) {
 	}
 }
 
-// updateActivity derives the activity of c from its calls and tells its ports.
+// updateActivity derives the activity of c from its calls and updates its ports.
 func (s *Supervisor) updateActivity(at clock.Time, c *collective) {
 	next := gathering
 	switch {

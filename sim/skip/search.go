@@ -20,14 +20,14 @@ type search struct {
 	proving  bool    // the Skipper is proving or skipping a period
 
 	nextPoll   uint64 // a window number
-	heardAt    int64  // hops when the witness last saw a frame
+	activeAt   int64  // hops when the witness last saw a frame
 	analysedAt int64  // hops when its frames were last analysed
 	unanalysed int64  // frames since then
 
 	// Costs, in hops.
 	scanCost int64 // estimate for the whole fabric
 	spent    int64 // apart from scans; starts below 0
-	reserve  int64 // the credit needed to appoint a witness
+	reserve  int64 // the credit needed to choose a witness
 }
 
 // A mark is a cheap extract of the state.
@@ -59,8 +59,8 @@ const (
 )
 
 const (
-	pollWindows      = 16  // between looks at the witness
-	restWindows      = 128 // between looks at the credit while there is no witness
+	pollWindows      = 16  // between polls of the witness
+	restWindows      = 128 // between checks of the credit while there is no witness
 	silentHops       = 256 // per device, after which a witness that sees nothing is replaced
 	maxMarks         = 64
 	maxCompleteMarks = 8
@@ -105,26 +105,26 @@ func (s *Skipper) pollWitness() {
 			x.nextPoll = window + restWindows
 			return
 		}
-		s.appointWitness()
+		s.chooseWitness()
 		return
 	}
 	if n := x.witness.readFrames(); n > 0 {
-		x.heardAt, x.unanalysed, x.spent = s.hops, x.unanalysed+n, x.spent+n/tappedFramesPerHop
+		x.activeAt, x.unanalysed, x.spent = s.hops, x.unanalysed+n, x.spent+n/tappedFramesPerHop
 	}
 	switch {
 	case x.proving:
 	case !s.hasCredit(0): // back off, and then watch for twice as long
 		x.reserve = min(max(2*x.reserve, initialCredit/8), maxSightings)
-		s.dismissWitness()
-	case s.hops-x.heardAt > silentHops*int64(len(s.plan.Devices)):
-		s.dismissWitness()
+		s.abandonSearch()
+	case s.hops-x.activeAt > silentHops*int64(len(s.plan.Devices)):
+		s.abandonSearch()
 	case x.unanalysed > 0:
 		s.updateBase()
 	}
 }
 
-// appointWitness taps the fullest cable of the requester that was active last.
-func (s *Skipper) appointWitness() {
+// chooseWitness taps the fullest cable of the requester that was active last.
+func (s *Skipper) chooseWitness() {
 	x, w := &s.search, &s.search.witness
 	latest, most := clock.Time(-1), uint64(0)
 	for _, d := range s.plan.RNICs {
@@ -144,12 +144,12 @@ func (s *Skipper) appointWitness() {
 			}
 		}
 	}
-	w.frames, x.heardAt, x.suspects = w.frames[:0], s.hops, append(x.suspects[:0], w.device)
+	w.frames, x.activeAt, x.suspects = w.frames[:0], s.hops, append(x.suspects[:0], w.device)
 	w.attachTap(s.engine)
 }
 
-// dismissWitness abandons the search and any proof.
-func (s *Skipper) dismissWitness() {
+// abandonSearch detaches the witness and cancels any proof.
+func (s *Skipper) abandonSearch() {
 	s.search.witness.close()
 	s.setBase(0)
 }

@@ -31,7 +31,7 @@ type Skipper struct {
 	hops    int64      // simulated, as of the latest call of countHops
 	hold    clock.Time // see RunTo
 
-	// The next action needs the exact state at due, or is nil.
+	// action, if not nil, runs when exactly the events before due have been executed.
 	due    clock.Time
 	action func(now clock.Time)
 }
@@ -49,7 +49,7 @@ func New(pl *plan.Plan, e *actors.Engine, hasRoom func(bytes int64) bool) *Skipp
 // Never. The caller may change the fabric between calls.
 func (s *Skipper) RunTo(ctx context.Context, hold clock.Time) (actors.Result, error) {
 	defer s.engine.HoldAt(0)
-	defer s.dismissWitness()
+	defer s.abandonSearch()
 	for s.hold = hold; ; {
 		stop, acts := hold, s.action != nil && s.due < hold
 		if acts {

@@ -13,7 +13,6 @@ import (
 	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/coord/ledger"
 	"github.com/rocemu/rocemu/topology"
-	"github.com/rocemu/rocemu/topology/plan"
 )
 
 // twoPods has no traffic between its PODs. The second finishes much earlier, and
@@ -30,16 +29,7 @@ faults:
   - {name: storm, kind: pause-storm, target: rnic16, at: 10us}
 `
 
-func parsePlan(t *testing.T, text string) *plan.Plan {
-	t.Helper()
-	p, _, err := topology.ParseBytes("fabric.yaml", []byte(text))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
-
-// A process is killed beyond a checkpoint, and a live fault later sends traffic
+// A process is killed after a checkpoint, and a live fault later sends traffic
 // through the other island. The result is that of one process with that fault.
 func TestKillInIslands(t *testing.T) {
 	const us = clock.Microsecond
@@ -48,11 +38,11 @@ func TestKillInIslands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := alone(t, parsePlan(t, twoPods+"  - {name: detour, kind: route, target: pod1-spine2, to: rnic5, via: [3, 4], at: 1800us, for: 5us}\n"))
+	want := alone(t, planOf(t, "fabric.yaml", twoPods+"  - {name: detour, kind: route, target: pod1-spine2, to: rnic5, via: [3, 4], at: 1800us, for: 5us}\n"))
 	for _, n := range []int{2, 4} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			l := cluster(t, n, nil)
-			id := l.submit(parsePlan(t, twoPods), n, func(s *ledger.RunSpec) { s.Batch, s.Pause, s.CheckpointMS = false, true, -1 })
+			id := l.submit(planOf(t, "fabric.yaml", twoPods), n, func(s *ledger.RunSpec) { s.Batch, s.Pause, s.CheckpointMS = false, true, -1 })
 			ctx := within(t, time.Minute)
 			_, saveErr := l.c.Save(ctx, ledger.Entry{Name: "early", At: clock.Time(200 * us)})
 			pause, err := l.c.Step(ctx, 1500*us)

@@ -161,7 +161,7 @@ func (s *soak) disruptRun(p *plan.Plan, want *result.Result) {
 	if s.check(s.c.Pace(within(s.t, patience), pace)); mode != "stepped" {
 		s.check(s.c.Resume(within(s.t, patience)))
 	}
-	// After two minutes the run may finish in peace. Commands fail once it has
+	// After two minutes the disruptions stop. Commands fail once it has
 	// ended, and checkResult notices any other failure.
 	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(s.randomTime(1500 * time.Millisecond)) {
 		if mode == "stepped" {
@@ -200,7 +200,8 @@ func (s *soak) awaitHealth() *coord.Status {
 	})
 }
 
-// A disruption causes a failure and repairs it. It returns false if it did not apply.
+// A disruption causes a failure, sleeps for a random time so that the cluster may or may
+// not react, and repairs the failure. apply returns false if it had no effect.
 type disruption struct {
 	name   string
 	weight int

@@ -210,7 +210,7 @@ workload:
 	}
 }
 
-// A fabric that does not fit its container is not killed without a word.
+// plan and run report a fabric that does not fit its container.
 func TestMemoryLimit(t *testing.T) {
 	engine(t)
 	examples, _ := filepath.Abs(root + "/examples")

@@ -162,3 +162,6 @@ type Match struct {
 	Class     roce.FrameClass
 	Ordinal   uint32 // the n-th ACK, NAK, RNR NAK or CNP (per Class), from 1
 }
+
+// IsNumbered reports whether m selects a packet by its PSN or its position in a sequence.
+func (m *Match) IsNumbered() bool { return m.HasPSN || m.PSNIndex != 0 || m.Ordinal != 0 }

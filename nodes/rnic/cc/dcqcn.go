@@ -76,7 +76,7 @@ func (d *DCQCN) PeekLimit(now clock.Time) (limit clock.Rate, cutAt clock.Time) {
 	return limit, d.lastCut
 }
 
-// Age makes the timers behave as if the given time had passed in addition.
+// Age moves the timers into the past, as if that much more time had passed.
 func (d *DCQCN) Age(by clock.Duration) {
 	d.lastTimer, d.periodStart, d.lastCut = d.lastTimer.Add(-by), d.periodStart.Add(-by), d.lastCut.Add(-by)
 }

@@ -26,8 +26,8 @@ func (r *Requester) Acked() int64 { return r.una }
 func (r *Requester) OldestLength() int64 { return int64(r.wqeAt(0).length) }
 
 // Remainder returns how many data packets of the oldest request have yet to be sent,
-// and how many are on their way. Both are 0 unless [Pair.Resize] may be called.
-func (p Pair) Remainder() (unsent, travelling int64) {
+// and how many are in flight. Both are 0 unless [Pair.Resize] may be called.
+func (p Pair) Remainder() (unsent, inFlight int64) {
 	r, resp := p.Req, p.Resp
 	if r.count == 0 || r.next != r.sentEnd || r.qp.cfg.Recovery == roce.GoBack0 {
 		return 0, 0
