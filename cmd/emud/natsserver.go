@@ -2,8 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
+	"os"
+	"runtime/pprof"
+	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/nats-io/nats-server/v2/server"
@@ -75,7 +79,17 @@ func natsServerCommand() *cobra.Command {
 func serveUntilDone(ctx context.Context, c natsserver.Config) error {
 	c.Log = hclog.New(&hclog.LoggerOptions{Name: "nats-server", Exclude: health.RepeatFilter()})
 	c.Started = func(s *server.Server) { fmt.Println(s.ClientURL()) }
-	return natsserver.Run(ctx, c)
+	err := natsserver.Run(ctx, c)
+	if !errors.Is(err, natsserver.ErrStuck) || ctx.Err() != nil {
+		return err
+	}
+	c.Log.Error("restarting the process; its goroutines follow", "err", err)
+	_ = pprof.Lookup("goroutine").WriteTo(os.Stderr, 1)
+	self, err := os.Executable()
+	if err == nil {
+		err = syscall.Exec(self, os.Args, os.Environ())
+	}
+	return fmt.Errorf("%w, and the process cannot restart itself: %w", natsserver.ErrStuck, err)
 }
 
 func publicKeys(files []string) ([]string, error) {

@@ -34,7 +34,15 @@ const (
 	// has room for the probe but not for a checkpoint.
 	restartDelay    = 3 * time.Second
 	maxRestartDelay = 5 * time.Minute
+	// A server is stuck if a check of its store, or its shutdown, takes this many
+	// intervals. Counting intervals keeps a suspension of the process from looking so.
+	checkLimit    = 10
+	shutdownLimit = 30
 )
+
+// ErrStuck means that the server has stopped responding, which JetStream can do
+// after a failed write. The server still holds its ports, so the process must restart.
+var ErrStuck = errors.New("the NATS server has stopped responding")
 
 // Config describes a server.
 type Config struct {
@@ -53,7 +61,8 @@ type supervisor struct {
 	delay     time.Duration // see restartDelay
 }
 
-// Run runs a server until ctx ends. It returns an error if the server cannot start.
+// Run runs a server until ctx ends. It returns an error if the server cannot start,
+// or [ErrStuck].
 func Run(ctx context.Context, c Config) (err error) {
 	v := &supervisor{Config: c, problems: health.Board{Log: c.Log}, delay: restartDelay}
 	if c.File != "" {
@@ -81,7 +90,7 @@ func (v *supervisor) loadOptions() (o *server.Options, err error) {
 
 // serveUntilRestart runs a server until ctx ends or the server needs a restart,
 // which is the only way to make JetStream accept writes after one has failed.
-func (v *supervisor) serveUntilRestart(ctx context.Context) error {
+func (v *supervisor) serveUntilRestart(ctx context.Context) (err error) {
 	o, err := v.loadOptions()
 	if err != nil {
 		return err
@@ -91,22 +100,25 @@ func (v *supervisor) serveUntilRestart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer s.WaitForShutdown()
-	defer s.Shutdown()
+	defer func() {
+		if err == nil {
+			err = v.awaitCall(context.Background(), shutdownLimit, func() { s.Shutdown(); s.WaitForShutdown() })
+		}
+	}()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	v.Started(s)
-	restart := make(chan struct{})
+	restart := make(chan error, 1)
 	if hasStore { // in goroutines of their own, because a disk can hang
 		go v.problems.WatchDisk(ctx, storeDir)
-		go func() { defer close(restart); v.awaitRepair(ctx, s) }()
+		go func() { restart <- v.awaitRepair(ctx, s) }()
 	}
 	for tick := time.Tick(checkInterval); ; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-restart:
-			return nil
+		case err := <-restart:
+			return err
 		case <-tick:
 		}
 		if err := v.reloadKeys(s); err != nil {
@@ -130,15 +142,19 @@ func (v *supervisor) reloadKeys(s *server.Server) error {
 }
 
 // awaitRepair returns when the store has failed but its disk works, or when ctx ends.
-func (v *supervisor) awaitRepair(ctx context.Context, s *server.Server) {
+// Its only error is [ErrStuck].
+func (v *supervisor) awaitRepair(ctx context.Context, s *server.Server) error {
 	started := time.Now()
 	for tick, since := time.Tick(checkInterval), started; time.Since(since) < v.delay; {
 		select {
 		case <-ctx.Done():
-			return
+			return nil
 		case <-tick:
 		}
-		failure := checkStore(s)
+		var failure error
+		if err := v.awaitCall(ctx, checkLimit, func() { failure = checkStore(s) }); err != nil || ctx.Err() != nil {
+			return err
+		}
 		if v.problems.Set(health.Store, failure); failure == nil && time.Since(started) > time.Minute {
 			v.delay = restartDelay
 		}
@@ -148,6 +164,27 @@ func (v *supervisor) awaitRepair(ctx context.Context, s *server.Server) {
 	}
 	v.delay = min(2*v.delay, maxRestartDelay)
 	v.Log.Warn("restarting the server, because its disk works again")
+	return nil
+}
+
+// awaitCall waits until call returns or ctx ends. It returns [ErrStuck] after limit
+// intervals in which the disk worked: a restart cannot help while the disk is bad.
+func (v *supervisor) awaitCall(ctx context.Context, limit int, call func()) error {
+	done := make(chan struct{})
+	go func() { defer close(done); call() }()
+	for tick := time.Tick(checkInterval); limit > 0; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-done:
+			return nil
+		case <-tick:
+		}
+		if health.Find(v.problems.List(), health.Disk) == nil {
+			limit--
+		}
+	}
+	return ErrStuck
 }
 
 // checkStore returns an error if JetStream has given up writing.
