@@ -32,6 +32,7 @@ type LocalOptions struct {
 	InProcess bool       // run a single slot in this process, without emud
 	Devices   [][]string // pinned devices by process, or nil
 	Emud      string     // path of emud; defaults to FindEmud
+	Args      []string   // further arguments of emud
 	Model     Model
 	Workers   int
 	Log       hclog.Logger
@@ -211,17 +212,22 @@ func (l *Local) sharedDir() string { return filepath.Join(l.Dir, "blobs") }
 // Blobs returns the store that holds the checkpoints and results.
 func (l *Local) Blobs() blob.Store { return blob.Dir(l.sharedDir()) }
 
-// Over returns a channel that closes when a run has ended.
+// Over returns a channel that closes when a run has ended. After a batch run it first
+// ends the children, so that merging the result reuses their memory.
 func (l *Local) Over(run string) <-chan struct{} {
 	over := make(chan struct{})
 	go func() {
 		defer close(over)
 		for {
-			ch, ended := l.node.replica.Changed(), false
+			ch, ended, stored := l.node.replica.Changed(), false, false
 			l.node.replica.View(func(s *ledger.State) {
 				r := s.FindRun(run)
 				ended = r != nil && r.Phase.Over()
+				stored = ended && r.Spec.Batch && l.hasResult(r)
 			})
+			if stored {
+				l.endProcesses()
+			}
 			if ended {
 				return
 			}
@@ -233,6 +239,14 @@ func (l *Local) Over(run string) <-chan struct{} {
 		}
 	}()
 	return over
+}
+
+// hasResult reports whether the shared store has the parts and journals of all slots.
+func (l *Local) hasResult(r *ledger.Run) bool {
+	isMissing := func(sum string) bool { return !blob.Dir(l.sharedDir()).Has(sum) }
+	return !slices.ContainsFunc(r.Slots, func(s ledger.Slot) bool {
+		return s.Done == nil || isMissing(s.Done.Parts) || slices.ContainsFunc(s.Done.Journal, isMissing)
+	})
 }
 
 // removeOrphanedDirs removes the directories of killed runs that had no janitor
@@ -286,7 +300,7 @@ func (l *Local) startProcess(i, restarts int) error {
 			args = append(args, "--devices", d)
 		}
 	}
-	c := exec.Command(l.opts.Emud, args...)
+	c := exec.Command(l.opts.Emud, append(args, l.opts.Args...)...)
 	c.Stderr, c.Env = l.opts.Stderr, l.childEnv()
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	l.mu.Lock()
@@ -359,8 +373,8 @@ func (l *Local) Pids() map[string]int {
 	return m
 }
 
-// Close ends the cluster and removes its directory.
-func (l *Local) Close() {
+// endProcesses kills the children for good and waits for them.
+func (l *Local) endProcesses() {
 	l.mu.Lock()
 	l.closing = true
 	for _, p := range l.procs {
@@ -368,6 +382,11 @@ func (l *Local) Close() {
 	}
 	l.mu.Unlock()
 	l.wg.Wait()
+}
+
+// Close ends the cluster and removes its directory.
+func (l *Local) Close() {
+	l.endProcesses()
 	if l.node != nil {
 		l.node.Kill() // there is no other process to hand over to
 		l.stop()

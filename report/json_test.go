@@ -3,7 +3,10 @@ package report
 import (
 	"bytes"
 	"encoding/json"
+	"strconv"
 	"testing"
+
+	"github.com/rocemu/rocemu/report/result"
 )
 
 // FuzzIndent compares the indenter with encoding/json.
@@ -35,4 +38,24 @@ func indentBytewise(compact []byte) (indented []byte) {
 		indented = in.appendIndented(indented, compact[i:i+1])
 	}
 	return indented
+}
+
+// Encoding the devices in pieces gives the same text as encoding/json.
+func TestWriteJSONInPieces(t *testing.T) {
+	for _, devices := range []int{-1, 0, 1, 4, 5, 256, 1025} {
+		r := &result.Result{Name: "\n  \"rnics\": null", Flows: map[string]*result.FlowLine{"rnics": nil, "switches": nil}}
+		if devices >= 0 {
+			r.RNICs, r.Switches = map[string]*result.RNICCounters{}, map[string]*result.SwitchCounters{}
+		}
+		for i := range devices {
+			name := strconv.Itoa(i)
+			r.RNICs[name] = &result.RNICCounters{TxBytes: uint64(i)}
+			r.Switches[name] = &result.SwitchCounters{Ports: map[string]*result.PortCounters{"1": {Peer: name}}}
+		}
+		want, _ := json.MarshalIndent(r, "", "  ")
+		var got bytes.Buffer
+		if err := WriteJSON(&got, r); err != nil || got.String() != string(want)+"\n" {
+			t.Errorf("%d devices: error %v, or a text that differs from encoding/json:\n%.2000s", devices, err, &got)
+		}
+	}
 }

@@ -254,6 +254,9 @@ func describePauses(r *result.Result) string {
 // describeForgedPauses covers a run in which no device sent XOFF, so that any
 // XOFF received came from an inject fault.
 func describeForgedPauses(r *result.Result) string {
+	if len(r.Faults) == 0 {
+		return "none"
+	}
 	var received uint64
 	for _, s := range r.Switches {
 		for _, p := range s.Ports {

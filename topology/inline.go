@@ -66,7 +66,7 @@ func (r *resolver) readCSV(f *node, field string) *node {
 		return nil
 	}
 	cr := csv.NewReader(bytes.NewReader(text))
-	cr.FieldsPerRecord, cr.Comment, cr.TrimLeadingSpace = -1, '#', true
+	cr.FieldsPerRecord, cr.Comment, cr.TrimLeadingSpace, cr.ReuseRecord = -1, '#', true, true
 	out := &node{kind: listNode, file: f.text, line: 1, col: 1}
 	for {
 		rec, err := cr.Read()
@@ -82,7 +82,7 @@ func (r *resolver) readCSV(f *node, field string) *node {
 			r.addError(&node{file: f.text, line: line, col: 1}, field, "", "not valid CSV: "+err.Error(), "")
 			return nil
 		}
-		row := &node{kind: listNode, file: f.text}
+		row := &node{kind: listNode, file: f.text, items: make([]*node, 0, len(rec))}
 		for i, v := range rec {
 			line, col := cr.FieldPos(i)
 			row.line, row.col = line, 1

@@ -20,6 +20,8 @@ type LoadOptions struct {
 	Files []string // merged key by key; later files take precedence
 	Sets  []string // PATH=VALUE pairs, applied after the files
 	Seed  *uint64  // overrides the file's seed
+	// RegularOnly refuses pipes and devices, whose content only one reader gets.
+	RegularOnly bool
 }
 
 // Source is the text of one fabric file.
@@ -36,13 +38,24 @@ func Load(opts LoadOptions) (*plan.Plan, []Warning, error) {
 	}
 	var srcs []Source
 	for _, name := range opts.Files {
+		if err := opts.checkKind(name); err != nil {
+			return nil, nil, err
+		}
 		text, err := readFabric(name)
 		if err != nil {
 			return nil, nil, err
 		}
 		srcs = append(srcs, Source{name, text})
 	}
-	return Resolve(srcs, opts.Sets, opts.Seed, readRelative)
+	return Resolve(srcs, opts.Sets, opts.Seed, opts.readRelative)
+}
+
+// checkKind enforces RegularOnly.
+func (o LoadOptions) checkKind(name string) error {
+	if st, err := os.Stat(name); o.RegularOnly && err == nil && !st.Mode().IsRegular() {
+		return fmt.Errorf("%s: not a regular file", name)
+	}
+	return nil
 }
 
 // readFabric reads a fabric file of at most maxFileBytes.
@@ -62,9 +75,12 @@ func readFabric(name string) ([]byte, error) {
 }
 
 // readRelative is the [ReadFile] that uses the file system.
-func readRelative(from, name string) ([]byte, error) {
+func (o LoadOptions) readRelative(from, name string) ([]byte, error) {
 	if !filepath.IsAbs(name) {
 		name = filepath.Join(filepath.Dir(from), name)
+	}
+	if err := o.checkKind(name); err != nil {
+		return nil, err
 	}
 	return os.ReadFile(name)
 }

@@ -52,7 +52,7 @@ func ReadOrigin(p *plan.Plan) ([]*sonic.Switch, error) {
 
 func readOriginal(n *node) (f sonic.File, err error) {
 	f.Name = n.textAt("path")
-	if f.Text, err = readRelative(n.file, f.Name); err != nil {
+	if f.Text, err = (LoadOptions{}).readRelative(n.file, f.Name); err != nil {
 		return f, fmt.Errorf("%s: origin: %w; correct the path if the file has moved", n.pos(), err)
 	}
 	if now, then := f.Hash(), n.textAt("sha256"); now != then {

@@ -89,6 +89,7 @@ func (w *workloadBuilder) expandPermutation(l *workloadLine) {
 		w.resolver.addError(orNode(l.node.child("shift"), l.node), l.field+".shift", fmt.Sprint(shift), fmt.Sprintf("must not be a multiple of %d, the number of RNICs: each would send to itself", len(m)), "1")
 		return
 	}
+	w.reserveFlows(l, len(m)*l.qps)
 	for i := range m {
 		w.addFlows(l, m[i], m[(i+shift)%len(m)])
 	}
@@ -194,7 +195,8 @@ func (w *workloadBuilder) expandRows(l *workloadLine) {
 		ls = append(ls, rl)
 	}
 	sort.SliceStable(ls, func(i, j int) bool { return ls[i].start < ls[j].start })
-	ord := map[uint64]int32{}
+	ord := make(map[uint64]int32, len(ls))
+	w.reserveFlows(l, len(ls))
 	for _, rl := range ls {
 		first := len(w.resolver.plan.Flows)
 		for range rl.qps {
@@ -218,7 +220,7 @@ func (w *workloadBuilder) rowNode(head, row *node, l *workloadLine) *node {
 		w.resolver.addError(row, l.field, "", fmt.Sprintf("row has %d fields, the header %d", len(row.items), len(head.items)), "")
 		return nil
 	}
-	m := &node{kind: mapNode, file: row.file, line: row.line, col: row.col}
+	m := &node{kind: mapNode, file: row.file, line: row.line, col: row.col, keys: make([]entry, 0, len(row.items))}
 	for i, h := range head.items {
 		if v := row.items[i]; v.kind == scalarNode && v.text != "" {
 			m.keys = append(m.keys, entry{h.text, v.line, v.col, v})

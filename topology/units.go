@@ -118,7 +118,7 @@ func (d *dimension) parseQuantity(s string) (int64, *valueError) {
 		msg = fmt.Sprintf("unit %q is not valid here; must be %s", clip(unitText), d.description)
 	case r.Sign() < 0:
 		msg = "must not be negative"
-	case !r.Mul(r, big.NewRat(factor, 1)).IsInt():
+	case !r.Mul(r, new(big.Rat).SetInt64(factor)).IsInt():
 		msg = "is not a whole number of " + d.baseUnit
 	case !r.Num().IsInt64():
 		msg = "is too large"
@@ -138,6 +138,9 @@ func parseDecimal(s string) (*big.Rat, bool) {
 		if e, err := strconv.Atoi(s[i+1:]); err != nil || e > 40 || e < -40 {
 			return nil, false
 		}
+	}
+	if n, err := strconv.ParseInt(s, 10, 64); err == nil { // several times faster
+		return new(big.Rat).SetInt64(n), true
 	}
 	return new(big.Rat).SetString(s)
 }

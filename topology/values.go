@@ -25,7 +25,11 @@ func (n *node) has(key string) bool {
 
 // quantityAt reads a quantity in base units; words such as auto read as 0.
 func (n *node) quantityAt(key string, d *dimension) int64 {
-	v, _ := d.parseQuantity(n.textAt(key))
+	text := n.textAt(key)
+	if text == "" { // saves formatting an error
+		return 0
+	}
+	v, _ := d.parseQuantity(text)
 	return v
 }
 

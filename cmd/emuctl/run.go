@@ -62,9 +62,11 @@ func (a *app) runFabric(ctx context.Context, files []string, f *runFlags) error 
 	// run in this process the program exits, so nothing needs restoring.
 	loaded, restoreGC := sim.TuneGC(1, 1)
 	if f.Processes != "" {
-		sim.DelayFirstGC(64 << 20)
+		sim.DelayFirstGC(128 << 20)
 	}
-	early := launch.StartEarly(ctx, a.launchOptions(f))
+	options := a.launchOptions(f)
+	options.Source = topology.LoadOptions{Files: files, Sets: f.Set, Seed: f.Seed}
+	early := launch.StartEarly(ctx, options)
 	defer early.Close()
 	l, err := a.prepareRun(ctx, files, f)
 	if err != nil {

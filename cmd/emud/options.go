@@ -32,7 +32,7 @@ type options struct {
 	fastFailover                 bool
 	config                       string
 	limits                       ledger.Limits
-	build                        string
+	build, preload               string
 	retain, replicas, firstGC    int
 	connectWait                  time.Duration
 }
@@ -67,6 +67,8 @@ func (o *options) bindFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.sharedMemory, "shared-memory", "", "directory on a tmpfs through which this user's members on this machine pass frames, as in /dev/shm/emud (default: NATS only)")
 	fs.IntVar(&o.firstGC, "first-gc-bytes", 0, "heap size at the first garbage collection")
 	_ = fs.MarkHidden("first-gc-bytes") // for emuctl run
+	fs.StringVar(&o.preload, "preload", "", "fabric files of the first run, as topology.LoadOptions in JSON")
+	_ = fs.MarkHidden("preload") // for emuctl run
 	fs.IntVar(&o.replicas, "object-replicas", 1, "number of replicas of the NATS object store")
 	fs.DurationVar(&o.connectWait, "connect-wait", 30*time.Second, "how long to wait for NATS at startup")
 	fs.IntVar(&o.limits.Running, "max-runs", 4, "number of runs that execute at the same time")

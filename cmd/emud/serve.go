@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -32,7 +33,8 @@ func runNode(ctx context.Context, o *options) error {
 		return usageError{fmt.Errorf("--log-level %q: must be trace, debug, info, warn or error", o.logLevel)}
 	}
 	log := hclog.New(&hclog.LoggerOptions{Name: o.name, Level: level, Output: os.Stderr, JSONFormat: o.logJSON, Exclude: health.RepeatFilter()})
-	cfg, err := o.nodeConfig(log)
+	model := new(emu.Model)
+	cfg, err := o.nodeConfig(model, log)
 	if err != nil {
 		return err
 	}
@@ -50,16 +52,19 @@ func runNode(ctx context.Context, o *options) error {
 		defer stop()
 	}
 	log.Info("up", "nats", o.nats, "coordinator", cfg.Coordinator, "devices", o.devices)
+	if files := new(topology.LoadOptions); json.Unmarshal([]byte(o.preload), files) == nil {
+		go model.Preload(*files) // only now, because it would delay connecting
+	}
 	err = n.Run(ctx)
 	log.Info("stopped", "err", err)
 	return err
 }
 
-func (o *options) nodeConfig(log hclog.Logger) (coord.Config, error) {
+func (o *options) nodeConfig(model coord.Model, log hclog.Logger) (coord.Config, error) {
 	cfg := coord.Config{
 		Name: o.name, Data: o.data, Coordinator: o.coordinator || o.coordinatorOnly, NoSlots: o.coordinatorOnly, Expect: o.expect, RaftAddr: o.raftListen, RaftName: o.raftName,
 		Devices: o.devices, Workers: o.workers, Cores: cmp.Or(o.cores, sim.UsableCores()),
-		Model: new(emu.Model), Log: log, GiveUp: o.giveUp, Silence: o.silence,
+		Model: model, Log: log, GiveUp: o.giveUp, Silence: o.silence,
 		Build: o.build, Retain: o.retain, JetReplicas: o.replicas, Shared: o.shared, SharedMemory: o.sharedMemory, Limits: o.limits,
 		Dialer: natsbus.Dialer{URL: o.nats, Seed: o.creds, Wait: o.connectWait},
 	}

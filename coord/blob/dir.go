@@ -50,6 +50,12 @@ func (d Dir) Get(_ context.Context, sum string) ([]byte, error) {
 	return Verify(sum, b)
 }
 
+// Has reports whether a blob exists, without verifying it.
+func (d Dir) Has(sum string) bool {
+	_, err := os.Stat(filepath.Join(string(d), sum))
+	return err == nil && ValidSum(sum)
+}
+
 // ReadPiece implements Disk.
 func (d Dir) ReadPiece(sum string, offset int) ([]byte, int, error) {
 	f, err := os.Open(filepath.Join(string(d), sum))

@@ -29,8 +29,9 @@ import (
 // Model implements [coord.Model]. It caches plans by run, because resolving a
 // large fabric takes a second. The zero value is ready to use.
 type Model struct {
-	mu    sync.Mutex
-	plans []cachedPlan
+	mu        sync.Mutex
+	plans     []cachedPlan
+	preloaded *plan.Plan // until the first run is resolved
 }
 
 type cachedPlan struct {
@@ -53,7 +54,7 @@ func (m *Model) Plan(s *ledger.RunSpec) (*plan.Plan, error) {
 			return k.plan, nil
 		}
 	}
-	p, err := resolveSpec(s)
+	p, err := m.resolveSpec(s)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +74,28 @@ func (m *Model) CachePlan(run string, p *plan.Plan) {
 	m.plans = append(m.plans, cachedPlan{run, p})
 }
 
-func resolveSpec(s *ledger.RunSpec) (*plan.Plan, error) {
+// Preload resolves the files that a client on this machine is about to submit, while
+// that client does the same. The first run uses this plan only if it submits exactly
+// the plan's resolved text, so unreadable or changed files do no harm.
+func (m *Model) Preload(files topology.LoadOptions) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.plans) > 0 {
+		return
+	}
+	_, restoreGC := sim.TuneGC(0, 1)
+	defer restoreGC()
+	files.RegularOnly = true
+	m.preloaded, _, _ = topology.Load(files)
+}
+
+// resolveSpec returns the plan of a run. The caller must hold m.mu.
+func (m *Model) resolveSpec(s *ledger.RunSpec) (*plan.Plan, error) {
+	p := m.preloaded
+	m.preloaded = nil
+	if p != nil && len(s.Files) == 1 && len(s.Set) == 0 && s.Seed == nil && s.Files[0].Text == string(p.Resolved()) {
+		return p, nil
+	}
 	_, restoreGC := sim.TuneGC(0, 1)
 	defer restoreGC()
 	srcs := make([]topology.Source, 0, len(s.Files))

@@ -51,7 +51,7 @@ func Parts(run *ledger.Run, fetch func(sum string) ([]byte, error)) (parts []*re
 			defer func() { <-room }()
 			b, err := fetch(d.Parts)
 			if err == nil {
-				mem.Reserve(int64(len(b))*partExpansion - mem.MinReserve)
+				mem.Reserve(int64(len(b)*min(cap(room), len(run.Slots)))*partExpansion - mem.MinReserve)
 				bySlot[i], err = result.DecodeParts(b)
 			}
 			if err != nil {

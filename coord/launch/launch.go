@@ -6,6 +6,7 @@ package launch
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -23,6 +24,7 @@ import (
 	"github.com/rocemu/rocemu/coord/remote"
 	"github.com/rocemu/rocemu/sim"
 	"github.com/rocemu/rocemu/telemetry/observe"
+	"github.com/rocemu/rocemu/topology"
 	"github.com/rocemu/rocemu/topology/plan"
 )
 
@@ -38,6 +40,7 @@ const batchHorizonMS = 400
 const (
 	maxProcesses = 64
 	maxKills     = 8
+	maxArgBytes  = 64 << 10 // half of what Linux allows for one argument
 )
 
 // Options configure [Run].
@@ -57,6 +60,8 @@ type Options struct {
 	Control func(context.Context, *client.Client)
 	// Notify prints a message for the user. It is called from several goroutines.
 	Notify func(format string, args ...any)
+	// Source, if it names files, lets the processes resolve the plan before it is submitted.
+	Source topology.LoadOptions
 	// Early, if set, is the result of [StartEarly] for these options.
 	Early *Cluster
 }
@@ -166,6 +171,9 @@ func (o *Options) clusterOptions(p *plan.Plan, model *emu.Model) (coord.LocalOpt
 	}
 	if os.Getenv("EMUD_LOG") != "" { // the children's logs are only useful for debugging
 		local.Stderr = os.Stderr
+	}
+	if source, err := json.Marshal(o.Source); err == nil && len(o.Source.Files) > 0 && len(source) < maxArgBytes {
+		local.Args = []string{"--preload", string(source)}
 	}
 	switch o.Processes {
 	case "":

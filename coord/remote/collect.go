@@ -89,12 +89,13 @@ func (r *Run) Collect(ctx context.Context, options CollectOptions) (*Outcome, er
 			}
 		}
 	}
-	_, err := r.client.WaitOr(ctx, r.ID, options.Ended, tick)
+	entry, err := r.client.WaitOr(ctx, r.ID, options.Ended, tick)
 	stopPolling()
 	poller.Wait()
 	if err != nil {
 		return nil, err
 	}
+	r.final = entry
 	if err := r.checkReadable(ctx); err != nil {
 		return nil, err
 	}
@@ -171,7 +172,7 @@ func healthOf(s *coord.RunStatus) metrics.Health {
 // assembleOutcome returns the result of an ended run, or the result so far of a
 // run in progress.
 func (c *collector) assembleOutcome(ctx context.Context) (*Outcome, error) {
-	entry, err := c.run.client.Run(ctx, c.run.ID)
+	entry, err := c.run.fetchEntry(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -42,6 +42,7 @@ type Run struct {
 	submitted *plan.Plan       // without live faults
 	plan      *plan.Plan       // with the live faults of status
 	status    *coord.RunStatus // as of the last refresh
+	final     *ledger.Run      // nil until Collect has seen the end
 	hasSplits bool             // the slots log the frames needed to split completion times
 }
 
@@ -150,6 +151,14 @@ func (r *Run) checkReadable(ctx context.Context) error {
 
 func (r *Run) hasEnded() bool { return r.status.Phase == ledger.Ended }
 
+// fetchEntry returns the run as the ledger has it, including its fabric file.
+func (r *Run) fetchEntry(ctx context.Context) (*ledger.Run, error) {
+	if r.final != nil {
+		return r.final, nil
+	}
+	return r.client.Run(ctx, r.ID)
+}
+
 // querySlots sends q to every slot and returns the responses by slot.
 func (r *Run) querySlots(ctx context.Context, q slot.Query) ([]slot.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
@@ -171,7 +180,7 @@ func (r *Run) blobFetcher(ctx context.Context) func(sum string) ([]byte, error) 
 // readLogs feeds m with everything that the slots had logged when it was called.
 func (r *Run) readLogs(ctx context.Context, m *emu.Merger) error {
 	if r.hasEnded() {
-		entry, err := r.client.Run(ctx, r.ID)
+		entry, err := r.fetchEntry(ctx)
 		if err != nil {
 			return err
 		}

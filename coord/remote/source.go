@@ -106,7 +106,7 @@ func (r *Run) readCounters(ctx context.Context) (*watch.Sample, error) {
 
 // mergeParts returns the result of an ended run, without anything derived from records.
 func (r *Run) mergeParts(ctx context.Context) (*result.Result, error) {
-	entry, err := r.client.Run(ctx, r.ID)
+	entry, err := r.fetchEntry(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -271,7 +271,7 @@ func (r *Run) readResult(ctx context.Context, merger *emu.Merger) (*result.Resul
 	if r.hasEnded() {
 		return r.mergeParts(ctx)
 	}
-	entry, err := r.client.Run(ctx, r.ID)
+	entry, err := r.fetchEntry(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -88,6 +88,7 @@ func mergeFlows(r *Result, parts []*Part, end clock.Time) {
 // reserveSamples sizes the lists of each workload line, which can hold millions of values.
 func (d *Detail) reserveSamples(parts []*Part, acc []lineTotals) {
 	counts := make([]int, len(acc))
+	d.samples = make([]Samples, 0, len(parts))
 	for _, p := range parts {
 		for _, fm := range d.describeSamples(&p.Samples) {
 			counts[fm.Line]++

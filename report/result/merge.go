@@ -114,16 +114,21 @@ func Merge(parts []*Part, meta *Meta, end End, eng Engine, digest string) *Resul
 	if r.Faults == nil {
 		r.Faults = map[string]*FaultResult{}
 	}
-	addDevices(r, parts)
+	violation := make(chan string)
+	go func() { // devices and flows share no field of r
+		addDevices(r, parts)
+		violation <- checkConservation(parts, meta.Links)
+	}()
 	mergeFlows(r, parts, end.At)
+	notConserved := <-violation
 	r.addLateFaultFindings()
 	for i := range r.Findings {
 		if r.Findings[i].Code == CodeInvariant {
 			r.Raise(Failed, r.Findings[i].Text)
 		}
 	}
-	if text := checkConservation(parts, meta.Links); text != "" {
-		r.Raise(Failed, text)
+	if notConserved != "" {
+		r.Raise(Failed, notConserved)
 	}
 	r.Exit = ExitCode(r.Verdict)
 	return r
