@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,11 +22,12 @@ func BenchmarkProcesses(b *testing.B) {
 			b.Fatalf("%v: %s", err, out)
 		}
 	}
-	const pod = "../examples/pod-3072.yaml"
+	const pod = "../examples/pod-3072.yaml --set expect=[]" // the other files have no expectations either
 	for _, w := range []struct{ name, whole, half string }{
 		{"apart", "pods-apart.yaml", pod},
 		{"joined", "pods-joined.yaml", pod},
-		{"halved", pod, pod + " --set topology.leaves=32 --set expect=[]"},
+		{"halved", pod, pod + " --set topology.leaves=32"},
+		{"listed", "pods-apart.yaml" + listFlows(b, 2), pod + listFlows(b, 1)},
 	} {
 		for _, transport := range []string{"memory", "nats"} {
 			b.Run(w.name+"/"+transport, func(b *testing.B) {
@@ -46,6 +48,21 @@ func BenchmarkProcesses(b *testing.B) {
 			})
 		}
 	}
+}
+
+// listFlows writes the flows of pods-apart.yaml for a number of PODs to a CSV file, and
+// returns the arguments that make it the workload.
+func listFlows(b *testing.B, pods int) string {
+	const perPod, shift = 3072, 48
+	rows := []byte("name,from,to,verb,size\n")
+	for i := range pods * perPod {
+		rows = fmt.Appendf(rows, "f%d,rnic%d,rnic%d,write,250KB\n", i, 1+i, 1+i-i%perPod+(i+shift)%perPod)
+	}
+	name := filepath.Join(b.TempDir(), "flows.csv")
+	if err := os.WriteFile(name, rows, 0o600); err != nil {
+		b.Fatal(err)
+	}
+	return fmt.Sprintf(` --set workload=[{"name":"all","file":%q}]`, name)
 }
 
 // timeRuns runs copies of `emuctl run` at once, and returns their wall time and digest.

@@ -118,7 +118,9 @@ func (d *dimension) parseQuantity(s string) (int64, *valueError) {
 		msg = fmt.Sprintf("unit %q is not valid here; must be %s", clip(unitText), d.description)
 	case r.Sign() < 0:
 		msg = "must not be negative"
-	case !r.Mul(r, new(big.Rat).SetInt64(factor)).IsInt():
+	case r.IsInt() && r.Num().IsInt64() && r.Num().Int64() <= math.MaxInt64/factor: // avoids allocating
+		return r.Num().Int64() * factor, nil
+	case !r.Mul(r, big.NewRat(factor, 1)).IsInt():
 		msg = "is not a whole number of " + d.baseUnit
 	case !r.Num().IsInt64():
 		msg = "is too large"

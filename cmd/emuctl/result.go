@@ -15,6 +15,7 @@ import (
 	"github.com/rocemu/rocemu/sim"
 	"github.com/rocemu/rocemu/telemetry/observe"
 	"github.com/rocemu/rocemu/telemetry/split"
+	"github.com/rocemu/rocemu/topology/plan"
 )
 
 type resultFlags struct {
@@ -33,7 +34,7 @@ that terminal and in its --out directory.`,
 		example: "  emuctl result --json | jq .totals", args: cobra.NoArgs, flags: &f,
 		run: func(ctx context.Context, _ []string) error {
 			err := a.waitOnCluster(ctx, &f.clusterFlags, func(ctx context.Context, c *client.Client) error {
-				return a.fetchResult(ctx, c, f.Run, f.Out, f.Requests, false)
+				return a.fetchResult(ctx, c, f.Run, nil, f.Out, f.Requests, false)
 			})
 			if errors.Is(err, client.ErrNothing) || errors.Is(err, client.ErrOver) {
 				return exitError{result.ExitCluster, fmt.Errorf("%w\n%s", err, localResultHint)}
@@ -46,14 +47,14 @@ that terminal and in its --out directory.`,
 // localResultHint points to the result of a run whose cluster ended with it.
 const localResultHint = "`emuctl run` prints the result on its own terminal and writes it to its --out directory"
 
-// fetchResult waits for a run to end, judges it and prints its result. If export is
-// set, it also sends telemetry to the fabric file's telemetry.otlp.
-func (a *app) fetchResult(ctx context.Context, c *client.Client, id, outPath string, requests bool, export bool) error {
+// fetchResult waits for a run to end, judges it and prints its result. submitted is its
+// plan, or nil. If export is set, it also sends telemetry to the fabric file's telemetry.otlp.
+func (a *app) fetchResult(ctx context.Context, c *client.Client, id string, submitted *plan.Plan, outPath string, requests, export bool) error {
 	out, err := openOutput(outPath, requests)
 	if err != nil {
 		return err
 	}
-	run, err := remote.Open(ctx, c, id, nil)
+	run, err := remote.Open(ctx, c, id, submitted)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ type submitFlags struct {
 	clusterFlags
 	Members    int    `flag:"members" help:"wait for <N> processes and use them (default all that are up)"`
 	Batch      bool   `flag:"batch" help:"grant virtual time far ahead, which hides leader changes but delays live faults by seconds"`
+	NoSeries   bool   `flag:"no-series" help:"record neither series.csv (unless the file has telemetry:) nor splits.jsonl, which can halve the time of a large run"`
 	Pause      bool   `flag:"pause" help:"start the run paused"`
 	Checkpoint string `flag:"checkpoint" help:"take a checkpoint every <DURATION> of wall time; 0s disables checkpoints (default 250ms to 10s, depending on their cost)"`
 	IfIdle     bool   `flag:"if-idle" help:"do nothing if the current run is unfinished"`
@@ -51,7 +52,7 @@ func (a *app) submitRun(ctx context.Context, files []string, f *submitFlags) err
 		return err
 	}
 	s := remote.Spec(l.plan)
-	s.Members, s.Batch, s.Pause, s.Series, s.Splits = f.Members, f.Batch, f.Pause, true, true
+	s.Members, s.Batch, s.Pause, s.Series, s.Splits = f.Members, f.Batch, f.Pause, !f.NoSeries, !f.NoSeries
 	if f.Checkpoint != "" {
 		d, err := topology.ParseDuration(f.Checkpoint)
 		if err != nil {
@@ -61,17 +62,18 @@ func (a *app) submitRun(ctx context.Context, files []string, f *submitFlags) err
 			s.CheckpointMS = -1
 		}
 	}
-	var id string
+	id, known := "", l.plan
 	err = a.onCluster(ctx, &f.clusterFlags, func(ctx context.Context, c *client.Client) error {
 		if f.IfIdle {
 			if st, err := c.Status(ctx); err != nil || st.Run != nil && !st.Run.Phase.Over() {
 				if err == nil {
-					id = st.Run.ID
+					id, known = st.Run.ID, nil
 				}
 				return err
 			}
 		}
 		if f.Replace {
+			known = nil // an earlier run may be kept
 			id, err = remote.Replace(ctx, c, s, func(old string) { a.printNotice("cancelled run %s", old) })
 			return err
 		}
@@ -85,6 +87,6 @@ func (a *app) submitRun(ctx context.Context, files []string, f *submitFlags) err
 		return a.printEither(object{"run": id}, "run "+id+"\n")
 	}
 	return a.waitOnCluster(ctx, &f.clusterFlags, func(ctx context.Context, c *client.Client) error {
-		return a.fetchResult(ctx, c, id, f.Out, f.Requests, true)
+		return a.fetchResult(ctx, c, id, known, f.Out, f.Requests, true)
 	})
 }

@@ -177,13 +177,25 @@ func (s *slotJournal) applySample(e *entry) error {
 // deliverSample delivers the points of all slots in device order.
 func (m *Merger) deliverSample(last bool) {
 	m.snapshot.Devices = m.devices
-	m.snapshot.Points = m.snapshot.Points[:0]
+	rest, total := make([][]counters.Point, len(m.slots)), 0 // each in device order
 	for i := range m.slots {
-		m.snapshot.Points = append(m.snapshot.Points, m.slots[i].points...)
+		rest[i], total = m.slots[i].points, total+len(m.slots[i].points)
 	}
-	if len(m.slots) > 1 { // each slot lists its own points in order
-		slices.SortStableFunc(m.snapshot.Points, func(a, b counters.Point) int { return cmp.Compare(a.Dev, b.Dev) })
+	merged := slices.Grow(m.snapshot.Points[:0], total)
+	for len(merged) < total {
+		first := -1 // the slot with the lowest device
+		for i, points := range rest {
+			if len(points) > 0 && (first < 0 || points[0].Dev < rest[first][0].Dev) {
+				first = i
+			}
+		}
+		points, n := rest[first], 1
+		for n < len(points) && points[n].Dev == points[0].Dev {
+			n++
+		}
+		merged, rest[first] = append(merged, points[:n]...), points[n:]
 	}
+	m.snapshot.Points = merged
 	m.Sample(&m.snapshot, last)
 }
 

@@ -121,7 +121,9 @@ func (c *collector) feedObserver(ctx context.Context) error {
 	if c.merger == nil {
 		c.merger = c.run.newMerger(c.forwardRecords)
 		c.Observer.SetClock(c.merger.WallTime)
-		c.merger.Sample = c.forwardSample
+		if c.Observer.UsesSamples() {
+			c.merger.Sample = c.forwardSample
+		}
 		if c.Splits {
 			c.merger.Split = split.New(c.run.submitted)
 		}

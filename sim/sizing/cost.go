@@ -44,6 +44,26 @@ func rehearseOutput(p *plan.Plan, res *result.Result) error {
 	return report.WriteJSON(io.Discard, res)
 }
 
+// Rate cuts leave the busiest port idle until the senders have recovered. These limits
+// on the delay were fitted to ten runs of 0.2 to 70 ms with the default DCQCN settings.
+const (
+	tailPercent = 80 // of the time for which that port sends
+	maxTail     = 7500 * clock.Microsecond
+)
+
+// estimateTail returns the virtual time that rate cuts add to a run, given the totals
+// of its start. A backlog that causes PFC pauses keeps the port busy meanwhile.
+func estimateTail(p *plan.Plan, e *sim.Estimate, start *result.Totals) clock.Duration {
+	if start.CNPs == 0 || start.PauseFrames > 0 || e.Truncated {
+		return 0
+	}
+	tail := min(e.Busy/100*tailPercent, maxTail)
+	if p.Run.Until == plan.UntilTime {
+		tail = min(tail, clock.Duration(p.Run.At)-e.Busy)
+	}
+	return tail
+}
+
 // A reading is the progress of a probe.
 type reading struct{ cpu, hops float64 }
 
@@ -88,7 +108,8 @@ func (r *Report) measureCost(ctx context.Context, p *plan.Plan, e *sim.Estimate,
 	r.Events = r.Hops * float64(done.Events) / float64(done.FrameHops)
 	r.Windows, r.Rate = r.Events/r.PerWindow, r.Events/running
 	if probing.Err() != nil { // windows get emptier as flows end, but the busiest port needs its time
-		r.Windows = max(r.Windows, min(e.Windows, float64(e.Busy/p.Window)))
+		r.tail = estimateTail(p, e, &res.Totals)
+		r.Windows = max(r.Windows, min(e.Windows, float64(e.Busy/p.Window))+float64(r.tail/p.Window))
 		r.PerWindow = r.Events / r.Windows
 	}
 	return ctx.Err()

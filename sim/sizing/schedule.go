@@ -134,7 +134,7 @@ func (r *Report) measureSchedules(ctx context.Context, p *plan.Plan, e *sim.Esti
 			c.share, c.steps = share, float64(c.count)
 		} else if step, _ := c.stepAt(clock.Time(e.Span)); c.count >= minProbedSteps {
 			c.share = max(c.share, share)
-			c.steps = max(float64(c.count)*max(1, r.Events/events), float64(e.Busy/step))
+			c.steps = max(float64(c.count)*max(1, r.Events/events), float64((e.Busy+r.tail)/step))
 		}
 	}
 	return nil

@@ -59,7 +59,7 @@ type Report struct {
 	Processes   int       `json:"processes"`
 	Advice      string    `json:"advice"`
 
-	Counted       bool          `json:"counted"`       // windows and steps come from a whole run; otherwise they tend to be low
+	Counted       bool          `json:"counted"`       // windows and steps come from a whole run; otherwise they are extrapolated
 	Skips         bool          `json:"skips_periods"` // one process skips repetitions, which several cannot
 	MaySkip       bool          `json:"may_skip"`      // CPUS assumes that nothing is skipped, and may be far too high
 	LatencyS      float64       `json:"latency_s"`     // assumed between machines, one way
@@ -71,7 +71,8 @@ type Report struct {
 	// Jobs holds the forecast for each job on an otherwise idle fabric, by name.
 	Jobs map[string]*result.Job `json:"jobs,omitempty"`
 
-	loadS float64 // the part of SetupS that loads the plan
+	loadS float64        // the part of SetupS that loads the plan
+	tail  clock.Duration // see estimateTail
 }
 
 // Advise estimates a run of p and fails if it exceeds the budget. The CPU time of the
@@ -121,7 +122,7 @@ func (r *Report) Text() string {
 	if r.Measured {
 		how = "measured here"
 	}
-	windows := "extrapolated; rate cuts can double windows and steps"
+	windows := "extrapolated; heavy congestion can double windows and steps"
 	if r.Counted {
 		windows = "counted"
 	}

@@ -124,7 +124,7 @@ const workerImbalance = 1.2
 // recommendProcesses picks the fastest choice on this machine if it clearly beats one
 // process with all its workers.
 func (r *Report) recommendProcesses() {
-	alone := r.SetupS + r.Events/r.Rate*min(1, workerImbalance/float64(r.Workers))
+	alone := min(r.CPUS, r.SetupS+r.Events/r.Rate*min(1, workerImbalance/float64(r.Workers)))
 	best := slices.MaxFunc(r.Choices, func(a, b Choice) int { return cmp.Compare(a.Gain, b.Gain) })
 	r.Processes, r.Advice = 1, "one process is best here"
 	switch {
@@ -154,12 +154,22 @@ func (r *Report) formatChoices() string {
 		}
 		t.AppendRow([]any{c.Processes, c.Cut, c.Islands, step, steps, formatTime(c.WallS, c.Gain), formatTime(c.ClusterWallS, c.ClusterGain)})
 	}
-	return "\nestimated wall time and gain with one worker per process:\n" + t.Render() + "\n"
+	notes := ""
+	if len(r.Choices) > 1 {
+		notes = "The last column is for emuctl submit --batch --no-series.\n"
+		if r.MaySkip || r.FastForward != nil {
+			notes += "The gains are upper bounds: one process may skip part of this run, and several cannot.\n"
+		}
+	}
+	return "\nestimated wall time and gain with one worker per process:\n" + t.Render() + "\n" + notes
 }
 
 func (r *Report) describeSecondMachine() string {
 	m := r.SecondMachine
 	size := fmt.Sprintf("at %s, this shape and traffic need about %d RNICs", formatLatency(r.LatencyS), m.MinRNICs)
+	if r.MaySkip {
+		size += ", if one process skips nothing"
+	}
 	switch {
 	case r.Skips || r.FastForward != nil:
 		return "a second one would force the run to simulate every frame"

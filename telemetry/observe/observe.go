@@ -154,6 +154,9 @@ func (o *Observer) Records(batch []record.Record) {
 	o.session.Records(batch)
 }
 
+// UsesSamples reports whether [Observer.Sample] has any effect.
+func (o *Observer) UsesSamples() bool { return o.options.Files || len(o.stores) > 0 || o.source != nil }
+
 // Sample adds one of the run's scheduled samples to series.csv and publishes it.
 func (o *Observer) Sample(s *counters.Snapshot, h metrics.Health) {
 	if o.options.Files {
