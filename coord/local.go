@@ -227,6 +227,7 @@ func (l *Local) Over(run string) <-chan struct{} {
 			})
 			if stored {
 				l.endProcesses()
+				go l.removeProcessFiles()
 			}
 			if ended {
 				return
@@ -239,6 +240,14 @@ func (l *Local) Over(run string) <-chan struct{} {
 		}
 	}()
 	return over
+}
+
+// removeProcessFiles does part of the work of Close, once the children have ended.
+func (l *Local) removeProcessFiles() {
+	_ = os.RemoveAll(l.lanesDir())
+	for i := range l.opts.Processes {
+		_ = os.RemoveAll(filepath.Join(l.Dir, processName(i)))
+	}
 }
 
 // hasResult reports whether the shared store has the parts and journals of all slots.
@@ -287,13 +296,17 @@ func (l *Local) startJanitor() error {
 // uncollectedBytes is what all children together may allocate before they collect garbage.
 const uncollectedBytes = 320 << 20
 
+func processName(i int) string { return fmt.Sprintf("p%d", i+1) }
+
+func (l *Local) lanesDir() string { return filepath.Join(l.Dir, "lanes") }
+
 // startProcess starts child i and restarts it, with backoff, when it exits.
 func (l *Local) startProcess(i, restarts int) error {
-	name := fmt.Sprintf("p%d", i+1)
+	name := processName(i)
 	args := []string{"--name", name, "--nats", l.URL, "--creds", l.memberSeed(), "--data", filepath.Join(l.Dir, name), "--shared", l.sharedDir(), "--workers", strconv.Itoa(max(1, l.opts.Workers)), "--cores", "1"}
 	args = append(args, "--first-gc-bytes", strconv.Itoa(uncollectedBytes/l.opts.Processes))
 	if l.opts.SharedMemory {
-		args = append(args, "--shared-memory", filepath.Join(l.Dir, "lanes"))
+		args = append(args, "--shared-memory", l.lanesDir())
 	}
 	if l.opts.Devices != nil {
 		for _, d := range l.opts.Devices[i] {

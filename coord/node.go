@@ -60,7 +60,7 @@ type Config struct {
 	// pass batches.
 	SharedMemory string
 	// Ephemeral is set for a ledger that does not outlive the process. Its log
-	// is not synced, and the process does not monitor its health.
+	// is kept in memory, and the process does not monitor its health.
 	Ephemeral bool
 	// Fatal is called when an ephemeral Raft log cannot be written. The default
 	// exits the process.

@@ -4,12 +4,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"os"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 	bbolterrors "go.etcd.io/bbolt/errors"
+	"golang.org/x/sys/unix"
 )
 
 // raftStore implements Raft's log store and stable store on bbolt, with at most
@@ -29,8 +31,21 @@ var (
 	errKeyNotFound = errors.New("not found")
 )
 
-func openStore(path string, sync bool) (*raftStore, error) {
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: 5 * time.Second, FreelistType: bbolt.FreelistMapType, NoSync: !sync, NoGrowSync: !sync})
+// openInMemory is like os.OpenFile, but prefers an anonymous file in memory.
+func openInMemory(path string, flag int, mode os.FileMode) (*os.File, error) {
+	fd, err := unix.MemfdCreate("raft", unix.MFD_CLOEXEC)
+	if err != nil {
+		return os.OpenFile(path, flag, mode)
+	}
+	return os.NewFile(uintptr(fd), path), nil
+}
+
+func openStore(path string, durable bool) (*raftStore, error) {
+	options := &bbolt.Options{Timeout: 5 * time.Second, FreelistType: bbolt.FreelistMapType}
+	if !durable { // bbolt syncs a new file even with NoSync, which can take 50 ms
+		options.NoSync, options.NoGrowSync, options.OpenFile = true, true, openInMemory
+	}
+	db, err := bbolt.Open(path, 0o600, options)
 	if err != nil {
 		return nil, fmt.Errorf("raft log %s: %w", path, err)
 	}

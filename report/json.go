@@ -1,89 +1,88 @@
 package report
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
-	"errors"
 	"io"
-	"runtime"
+	"maps"
 	"slices"
-	"sync"
 
 	"github.com/rocemu/rocemu/report/result"
 )
 
 // WriteJSON writes r as indented JSON.
 func WriteJSON(w io.Writer, r *result.Result) error {
-	// The devices make up most of a large result. Encoding them in pieces uses all
-	// cores and little memory.
+	var buf bytes.Buffer
+	for _, encode := range SplitJSON(r) {
+		if err := encode(&buf); err != nil {
+			return err
+		}
+		if _, err := buf.WriteTo(w); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// A JSONPiece writes a part of a JSON text to an empty buffer.
+type JSONPiece func(*bytes.Buffer) error
+
+// SplitJSON returns the output of [WriteJSON] as consecutive pieces, so that the
+// devices of a large result need little memory. Pieces may be encoded concurrently.
+func SplitJSON(r *result.Result) []JSONPiece {
+	const rnicsPerPiece, switchesPerPiece = 128, 2
 	outline := *r
 	outline.RNICs, outline.Switches = nil, nil
 	var text bytes.Buffer
 	if err := encodeIndented(&text, &outline, 0); err != nil {
-		return err
+		return []JSONPiece{func(*bytes.Buffer) error { return err }}
 	}
-	out := bufio.NewWriter(w) // keeps the first write error
-	rest, rnicErr := spliceMap(out, text.Bytes(), "rnics", r.RNICs, 256)
-	rest, switchErr := spliceMap(out, rest, "switches", r.Switches, 4)
-	_, _ = out.Write(rest)
-	return errors.Join(rnicErr, switchErr, out.Flush())
+	rnics, rest := spliceMap(text.Bytes(), "rnics", r.RNICs, rnicsPerPiece)
+	switches, rest := spliceMap(rest, "switches", r.Switches, switchesPerPiece)
+	return append(append(rnics, switches...), newLiteral(rest))
+}
+
+func newLiteral(text []byte) JSONPiece {
+	return func(buf *bytes.Buffer) error { buf.Write(text); return nil }
 }
 
 // encodeIndented writes v and a newline, as a value that is nested depth levels deep.
-func encodeIndented(w *bytes.Buffer, v any, depth int) error {
-	e := json.NewEncoder(&indenter{out: w, depth: depth})
+func encodeIndented(buf *bytes.Buffer, v any, depth int) error {
+	e := json.NewEncoder(&indenter{out: buf, depth: depth})
 	e.SetEscapeHTML(false)
 	return e.Encode(v)
 }
 
-// spliceMap writes an indented object up to the given top-level field, with m in
-// place of that field's null, and returns the rest. It encodes m in pieces of
-// perPiece entries, several at a time.
-func spliceMap[V any](out *bufio.Writer, object []byte, field string, m map[string]V, perPiece int) (rest []byte, err error) {
+// spliceMap returns an indented object up to the given top-level field, with m in
+// place of that field's null, and the rest of the object.
+func spliceMap[V any](object []byte, field string, m map[string]V, perPiece int) (pieces []JSONPiece, rest []byte) {
 	const closing = "\n  }"
 	if m == nil {
-		return object, nil
+		return nil, object
 	}
 	label := "\n  \"" + field + "\": "
 	before, rest, _ := bytes.Cut(object, []byte(label+"null"))
-	_, _ = out.Write(before)
+	pieces = append(pieces, newLiteral(object[:len(before)+len(label)]))
 	if len(m) == 0 {
-		_, _ = out.WriteString(label + "{}")
-		return rest, nil
+		return append(pieces, newLiteral([]byte("{}"))), rest
 	}
-	pieces, separator := make([]bytes.Buffer, runtime.GOMAXPROCS(0)), label+"{"
-	for keys := range slices.Chunk(sortedKeys(m), perPiece*len(pieces)) {
-		groups := slices.Collect(slices.Chunk(keys, perPiece))
-		if err := encodePieces(pieces, m, groups); err != nil {
-			return nil, err
-		}
-		for i := range groups {
-			_, _ = out.WriteString(separator)
-			_, _ = out.Write(pieces[i].Bytes()[len("{") : pieces[i].Len()-len(closing+"\n")])
-			separator = ","
-		}
-	}
-	_, _ = out.WriteString(closing)
-	return rest, nil
-}
-
-// encodePieces sets pieces[i] to an object with the entries of m that groups[i] names.
-func encodePieces[V any](pieces []bytes.Buffer, m map[string]V, groups [][]string) error {
-	errs := make([]error, len(groups))
-	var wg sync.WaitGroup
-	for i, keys := range groups {
-		wg.Go(func() {
+	for keys := range slices.Chunk(slices.Sorted(maps.Keys(m)), perPiece) {
+		continues := len(pieces) > 1
+		pieces = append(pieces, func(buf *bytes.Buffer) error {
 			subset := make(map[string]V, len(keys))
 			for _, k := range keys {
 				subset[k] = m[k]
 			}
-			pieces[i].Reset()
-			errs[i] = encodeIndented(&pieces[i], subset, 1)
+			if err := encodeIndented(buf, subset, 1); err != nil {
+				return err
+			}
+			if buf.Truncate(buf.Len() - len(closing+"\n")); continues {
+				buf.Bytes()[0] = ',' // instead of the opening brace
+			}
+			return nil
 		})
 	}
-	wg.Wait()
-	return errors.Join(errs...)
+	return append(pieces, newLiteral([]byte(closing))), rest
 }
 
 // indenter is like [json.Indent] with two spaces, but faster because it does not

@@ -1,9 +1,14 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -155,7 +160,7 @@ func (a *app) deliverResult(res *result.Result, out *output, writeDetails detail
 	}
 	// Print even if writing failed: the run may have taken hours.
 	if a.json {
-		err = errors.Join(err, report.WriteJSON(a.out, res))
+		err = errors.Join(err, writePieces(a.out, report.SplitJSON(res)))
 	} else {
 		err = errors.Join(err, report.WriteSummary(a.out, res, a.outTTY))
 	}
@@ -164,6 +169,28 @@ func (a *app) deliverResult(res *result.Result, out *output, writeDetails detail
 		return exitError{result.ExitFailed, err}
 	case res.Exit != result.ExitOK:
 		return exitError{code: res.Exit}
+	}
+	return nil
+}
+
+// writePieces encodes pieces on all cores and writes them in order.
+func writePieces(w io.Writer, pieces []report.JSONPiece) error {
+	buffers := make([]bytes.Buffer, 4*runtime.GOMAXPROCS(0))
+	for group := range slices.Chunk(pieces, len(buffers)) {
+		errs := make([]error, len(group))
+		var wg sync.WaitGroup
+		for i, encode := range group {
+			wg.Go(func() { errs[i] = encode(&buffers[i]) })
+		}
+		wg.Wait()
+		if err := errors.Join(errs...); err != nil {
+			return err
+		}
+		for i := range group {
+			if _, err := buffers[i].WriteTo(w); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

@@ -114,21 +114,16 @@ func Merge(parts []*Part, meta *Meta, end End, eng Engine, digest string) *Resul
 	if r.Faults == nil {
 		r.Faults = map[string]*FaultResult{}
 	}
-	violation := make(chan string)
-	go func() { // devices and flows share no field of r
-		addDevices(r, parts)
-		violation <- checkConservation(parts, meta.Links)
-	}()
+	addDevices(r, parts)
 	mergeFlows(r, parts, end.At)
-	notConserved := <-violation
 	r.addLateFaultFindings()
 	for i := range r.Findings {
 		if r.Findings[i].Code == CodeInvariant {
 			r.Raise(Failed, r.Findings[i].Text)
 		}
 	}
-	if notConserved != "" {
-		r.Raise(Failed, notConserved)
+	if text := checkConservation(parts, meta.Links); text != "" {
+		r.Raise(Failed, text)
 	}
 	r.Exit = ExitCode(r.Verdict)
 	return r

@@ -13,7 +13,7 @@ import (
 // The costs of distribution in seconds on the reference machine. docs/cluster.md
 // compares the resulting forecasts with measurements.
 const (
-	launchSeconds = 0.07 // to start and stop a cluster
+	controlTrips = 80 // across the network, to submit a run and fetch its result
 
 	// Each process resolves the plan again, and the client decodes and merges all
 	// parts. The rest of the set-up is divided among the processes.
@@ -27,16 +27,18 @@ const (
 	linkRate   = 10e9 // bits per second between machines
 )
 
-// A transport holds the seconds that an exchange costs one process.
+// A transport holds the seconds that a run and each of its exchanges cost one process.
 type transport struct {
+	launch  float64 // to start and end the run
 	hop     float64 // until a batch has woken its receiver, without the network
 	message float64 // per peer
 	frame   float64 // per frame sent or received
 }
 
 var (
-	sharedMemory = transport{hop: 12e-6, message: 5e-6, frame: 50e-9}
-	overNATS     = transport{hop: 135e-6, message: 30e-6, frame: 220e-9}
+	sharedMemory = transport{launch: 0.06, hop: 12e-6, message: 5e-6, frame: 70e-9}
+	// The NATS server shares the cores of the members, as it does in a small cluster.
+	overNATS = transport{launch: 0.15, hop: 240e-6, message: 30e-6, frame: 250e-9}
 )
 
 // requiredGain is the predicted speed-up from which more processes are recommended.
@@ -86,8 +88,8 @@ func (r *Report) forecastRun(s *schedule, t transport) forecast {
 	setup := 2*r.loadS + (r.SetupS-r.loadS)*(serialSetup+dividedSetup/float64(s.processes))
 	return forecast{
 		work:  setup + jitter*s.share*r.Events/r.Rate + s.crossing*r.Hops*t.frame,
-		fixed: launchSeconds + trips*t.hop + s.steps*float64(slots-1)*t.message,
-		trips: trips,
+		fixed: t.launch + trips*t.hop + s.steps*float64(slots-1)*t.message,
+		trips: trips + controlTrips,
 	}
 }
 

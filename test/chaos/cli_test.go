@@ -139,3 +139,28 @@ func TestProcessesWithoutIPv4(t *testing.T) {
 		t.Errorf("%v: %s", err, out)
 	}
 }
+
+// --no-series leaves out the samples and the splits, and changes nothing else.
+func TestSubmitWithoutSeries(t *testing.T) {
+	l, one := cluster(t, 2, nil), t.TempDir()
+	fabric{file: "two-racks.yaml"}.run(t, 0, one, nil)
+	submit := func(flags ...string) (dir string) {
+		dir = t.TempDir()
+		args := []string{"submit", "../../examples/two-racks.yaml", "--nats", l.URL, "--creds", l.Seed, "--members", "2", "--wait", "--out", dir}
+		if out, err := exec.CommandContext(within(t, runLimit), emuctl(t), append(args, flags...)...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v\n%s", flags, err, out)
+		}
+		return dir
+	}
+	sameDir(t, submit(), one)
+	dir := submit("--no-series")
+	if series, _ := os.ReadFile(filepath.Join(dir, "series.csv")); bytes.Count(series, []byte("\n")) > 1 {
+		t.Errorf("series.csv has %d bytes, want at most a header", len(series))
+	}
+	if _, err := os.Stat(filepath.Join(dir, "splits.jsonl")); err == nil {
+		t.Error("splits.jsonl was written")
+	}
+	if got, want := resultIn(t, dir).Digest, resultIn(t, one).Digest; got != want {
+		t.Errorf("digest %s, want %s", got, want)
+	}
+}
