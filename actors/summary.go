@@ -48,26 +48,28 @@ func (s *Summary) isStuck() bool {
 // localSummary summarises the hosted actors and the frames they have sent to
 // other processes (W3).
 func (e *Engine) localSummary() Summary {
-	s := Summary{Next: clock.Never, NextWork: clock.Never, NextFault: clock.Never, Stop: e.stopAt}
-	s.Reached, s.Windows, s.Programs = e.now, e.windows, e.merged.Programs
+	// The loops use variables because the fields of a Summary do not stay in registers.
+	next, nextWork, nextFault := clock.Never, clock.Never, clock.Never
 	for _, d := range e.local {
-		s.Next = min(s.Next, e.nextEvent[d])
-		s.NextWork = min(s.NextWork, e.nextWork[d])
-		st := &e.status[d]
-		// An actor without faults never resets the time that Wake has set.
-		if st.NextFault < s.NextFault && st.NextFault >= e.now {
-			s.NextFault = st.NextFault
-		}
-		s.LastWork = max(s.LastWork, st.LastWork)
-		s.LastProgress = max(s.LastProgress, st.LastProgress)
-		s.LastEvent = max(s.LastEvent, st.LastEvent)
-		s.Outstanding += st.Outstanding
+		next, nextWork = min(next, e.nextEvent[d]), min(nextWork, e.nextWork[d])
 	}
 	for _, c := range e.remote {
-		s.Next = min(s.Next, c.firstArrival)
-		s.NextWork = min(s.NextWork, c.firstWork)
+		next, nextWork = min(next, c.firstArrival), min(nextWork, c.firstWork)
 	}
-	return s
+	var lastWork, lastProgress, lastEvent clock.Time
+	var outstanding int64
+	for _, d := range e.local {
+		st := &e.status[d]
+		if st.NextFault >= e.now { // an actor without faults never resets the time that Wake has set
+			nextFault = min(nextFault, st.NextFault)
+		}
+		lastWork, lastProgress, lastEvent = max(lastWork, st.LastWork), max(lastProgress, st.LastProgress), max(lastEvent, st.LastEvent)
+		outstanding += st.Outstanding
+	}
+	return Summary{
+		Next: next, NextWork: nextWork, NextFault: nextFault, LastWork: lastWork, LastProgress: lastProgress, LastEvent: lastEvent,
+		Outstanding: outstanding, Stop: e.stopAt, Reached: e.now, Windows: e.windows, Programs: e.merged.Programs,
+	}
 }
 
 // predictEnd returns when and why the run ends unless an earlier event changes
