@@ -17,7 +17,7 @@ soak:    ; SOAK=$(SOAK) go test ./test/chaos -count=1 -v -timeout 0 -run '^TestS
 sim:     ; SIM_SEEDS=$(SEEDS) SIM_FIRST=$(SEED) SIM_REPEATS=200 go test ./coord -count=1 -v -timeout 0 -run '^TestSimulat(edCluster|ionRepeats)$$'
 mutants: ; SIM_MUTANTS=1 go test ./coord -count=1 -v -timeout 0 -run '^TestSimulationFindsMutants$$'
 skipping: ; go test ./test/fuzzfabric -count=1 -v -timeout 0 -run '^TestSkipping$$' -first $(SEED) -seeds 1100
-accuracy: ; go test ./test/fastforward -count=1 -v -timeout 0 -run Random -fabrics 300 -jobs 100 -first 1000
+accuracy: ; go test ./test/fastforward -count=1 -v -timeout 0 -run Random -fabrics 300 -jobs 140 -first 1000
 lint:    ; .ci/run lint
 bench:   ; go test -run '^$$' -bench . -benchmem ./...
 compose: images ; ROCEMU_TARGET=prebuilt docker compose -f deploy/compose/compose.yaml up --detach

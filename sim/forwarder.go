@@ -148,7 +148,7 @@ func (w *forwarder) applyJump(jump *steady.Jump) *result.Phase {
 		w.reuse.NoteJump(jump.Length, jump.ErrorBound)
 	}
 	w.now, w.taken = gap.To, 0
-	phase := result.Phase{Kind: result.PhaseSteady, FromNS: result.NS(gap.From), ToNS: result.NS(gap.To), ErrorBound: jump.ErrorBound}
+	phase := result.Phase{FromNS: result.NS(gap.From), ToNS: result.NS(gap.To), ErrorBound: jump.ErrorBound}
 	w.forwarded.Phases = append(w.forwarded.Phases, phase)
 	return &w.forwarded.Phases[len(w.forwarded.Phases)-1]
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"regexp"
@@ -67,7 +68,7 @@ func (a *app) runValidate(files []string, f *fileFlags) error {
 	}
 	p := l.plan
 	return a.printf("%s: valid; %d devices, %d cables, %d queue pairs, %d flows, %d warning(s)\n",
-		p.Name, len(p.Devices), len(p.Cables), len(p.QPs), len(p.Flows), len(warnings))
+		cmp.Or(p.Name, "fabric"), len(p.Devices), len(p.Cables), len(p.QPs), len(p.Flows), len(warnings))
 }
 
 // errorRemarks returns one remark per error in a tree of joined errors.

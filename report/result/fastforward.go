@@ -4,51 +4,45 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 )
 
 // FastForward accounts for the phases that a run extrapolated instead of simulating
 // them. Errors are fractions: 0.01 is 1 %.
 type FastForward struct {
-	Tolerance    float64 `json:"tolerance"`              // The value of run.fast_forward; 0.01 is 1 %.
-	SkippedNS    NS      `json:"skipped_ns"`             // Virtual time that was not simulated. The result is exact if it is 0 and no call was replayed.
-	ErrorBound   float64 `json:"error_bound"`            // Relative error to expect at most. It rests on measurements and is not a proof.
-	Covers       string  `json:"covers,omitempty"`       // The figures to which the bound applies.
-	Scatters     bool    `json:"scatters,omitempty"`     // The run had congestion or loss, which amplify any small change. That scatter adds to the bound.
-	Extrapolated string  `json:"extrapolated,omitempty"` // The figures that are estimates without a bound.
-	Omitted      string  `json:"omitted,omitempty"`      // The output that describes only the simulated time.
-	Audits       int     `json:"audits"`                 // Phases whose prediction was compared with a simulation.
-	AuditsFailed int     `json:"audits_failed"`          // Audits that found an error above the tolerance.
-	Note         string  `json:"note,omitempty"`         // Why nothing was skipped.
-	Phases       []Phase `json:"phases"`                 // The skipped phases, in time order.
+	Tolerance    float64 `json:"tolerance"`                // The value of run.fast_forward; 0.01 is 1 %.
+	SkippedNS    NS      `json:"skipped_ns"`               // Virtual time that was not simulated. The result is exact if it is 0 and no call was replayed.
+	ExactUntilNS NS      `json:"exact_until_ns,omitempty"` // Time of the first estimate.
+	ErrorBound   float64 `json:"error_bound"`              // Relative error to expect at most, unless an audit failed. It is empirical, and at least the tolerance if anything was skipped.
+	Scatter      float64 `json:"scatter,omitempty"`        // The part of error_bound that allows for congestion and losses, which amplify any small change. It may exceed the tolerance.
+	Contended    bool    `json:"contended,omitempty"`      // Calls of different groups overloaded a port.
+	Covers       string  `json:"covers,omitempty"`         // The figures to which the bound applies.
+	Extrapolated string  `json:"extrapolated,omitempty"`   // The figures that are estimates without a bound.
+	Omitted      string  `json:"omitted,omitempty"`        // The output that describes only the simulated time.
+	Audits       int     `json:"audits"`                   // Phases and calls whose prediction was compared with a simulation.
+	AuditsFailed int     `json:"audits_failed"`            // Audits that found an error above the tolerance.
+	Note         string  `json:"note,omitempty"`           // Why nothing was skipped.
+	Phases       []Phase `json:"phases"`                   // The skipped phases, in time order.
 
 	Calls []ReusedCalls `json:"calls,omitempty"` // The calls of each kind of collective, if a job repeats them.
 }
 
 // ReusedCalls accounts for the calls of collectives with the same job, role and size.
 type ReusedCalls struct {
-	Job        string  `json:"job"`         // Name of the workload line.
-	Op         string  `json:"op"`          // The collective, such as all-reduce.
-	Group      string  `json:"group"`       // Role of the groups that call it.
-	Bytes      int64   `json:"bytes"`       // Size of the collective.
-	Calls      int64   `json:"calls"`       // Calls that ended.
-	Replayed   int64   `json:"replayed"`    // Calls that repeated the outcome of a simulated one. Parts of calls are added up.
-	Disturbed  int64   `json:"disturbed"`   // Calls that were simulated because of a fault or a line that is not a job.
-	Audits     int     `json:"audits"`      // Simulated calls that were compared with the outcome in use.
-	AuditError float64 `json:"audit_error"` // Relative difference of their mean time, beyond the scatter of single calls.
-	ErrorBound float64 `json:"error_bound"` // Relative error that replaying may have added to the mean time of a call.
+	Job         string  `json:"job"`          // Name of the workload line.
+	Op          string  `json:"op"`           // The collective, such as all-reduce.
+	Group       string  `json:"group"`        // Role of the groups that call it.
+	Bytes       int64   `json:"bytes"`        // Size of the collective.
+	Calls       int64   `json:"calls"`        // Calls that ended.
+	Replayed    int64   `json:"replayed"`     // Calls that repeated the outcome of a simulated one. Parts of calls are added up.
+	Disturbed   int64   `json:"disturbed"`    // Calls that were simulated because of a fault or a line that is not a job.
+	Audits      int     `json:"audits"`       // Simulated calls that were compared with the outcome in use.
+	AuditError  float64 `json:"audit_error"`  // Relative difference of their mean time, beyond the scatter of single calls.
+	ReplayError float64 `json:"replay_error"` // Estimated relative error that replaying added to the mean time of a call. It is not a bound, because calls may also collide differently.
 }
 
-// The kinds of [Phase].
-const (
-	PhaseSteady = "steady" // every flow kept its rate
-	PhaseReused = "reused" // the fabric repeated work that it had simulated before
-)
-
-// A Phase is an interval of virtual time that a run skipped.
+// A Phase is an interval of virtual time that a run skipped because every flow kept its rate.
 type Phase struct {
-	Kind       string  `json:"kind"`            // Either steady or reused.
 	FromNS     NS      `json:"from_ns"`         // Start time.
 	ToNS       NS      `json:"to_ns"`           // End time.
 	ErrorBound float64 `json:"error_bound"`     // Relative error expected at most when the phase was skipped.
@@ -77,8 +71,7 @@ func (r *Result) SetFastForward(f *FastForward) {
 	}
 	f.Note = ""
 	f.Covers = "end time of each workload line (throughput if it is endless), and mean step times"
-	f.Scatters = f.Scatters || r.Totals.CNPs+r.Totals.PauseFrames+r.Totals.DroppedFrames > 0
-	f.Extrapolated = "single flows, FCT distributions, and counters of frames, marks and pauses"
+	f.Extrapolated = "single flows and collectives, FCT distributions, and counters of frames, marks and pauses"
 	f.Omitted = "events, traces, watermarks and hops"
 	for i := range f.Phases {
 		f.addPhase(&f.Phases[i])
@@ -94,11 +87,17 @@ func (r *Result) SetFastForward(f *FastForward) {
 		})
 		SortFindings(r.Findings)
 	}
+	f.Scatter = roundUp(f.estimateScatter(r))
+	f.ErrorBound = max(roundUp(f.ErrorBound+f.Scatter), f.Tolerance)
 }
+
+// NoteEstimate records that the run may differ from an exact one from the given time on.
+func (f *FastForward) NoteEstimate(at NS) { f.ExactUntilNS = min(cmp.Or(f.ExactUntilNS, at), at) }
 
 // addPhase rounds the errors of p and adds it to the totals.
 func (f *FastForward) addPhase(p *Phase) {
 	p.ErrorBound = roundUp(p.ErrorBound)
+	f.NoteEstimate(p.FromNS)
 	f.SkippedNS += p.ToNS - p.FromNS
 	f.ErrorBound = max(f.ErrorBound, p.ErrorBound)
 	if a := p.Audit; a != nil {
@@ -112,7 +111,7 @@ func (f *FastForward) addPhase(p *Phase) {
 
 // addCalls is like addPhase. The audits of a kind of call pass or fail together.
 func (f *FastForward) addCalls(c *ReusedCalls) {
-	f.ErrorBound, c.ErrorBound, c.AuditError = roundUp(f.ErrorBound), roundUp(c.ErrorBound), roundUp(c.AuditError)
+	f.ErrorBound, c.ReplayError, c.AuditError = roundUp(f.ErrorBound), roundUp(c.ReplayError), roundUp(c.AuditError)
 	if f.Audits += c.Audits; c.AuditError > f.Tolerance {
 		f.AuditsFailed += c.Audits
 		f.ErrorBound = max(f.ErrorBound, c.AuditError)
@@ -162,16 +161,15 @@ func (f *FastForward) Describe() []string {
 	if calls, replayed := f.countCalls(); replayed > 0 {
 		skipped += fmt.Sprintf("%d of %d calls replayed; ", replayed, calls)
 	}
-	lines := []string{
-		skipped + audits,
-		fmt.Sprintf("expected within %s: %s", formatPercent(f.ErrorBound), f.Covers),
-		"without a bound: " + f.Extrapolated,
-		"simulated time only: " + f.Omitted,
+	lines := []string{skipped + audits, fmt.Sprintf("expected within %s: %s", formatPercent(f.ErrorBound), f.Covers)}
+	switch {
+	case f.AuditsFailed > 0:
+		lines[1] = "the error is unknown; confirm the result with --set run.fast_forward=off"
+	case f.ErrorBound > f.Tolerance && f.Scatter > 0:
+		lines = append(lines, fmt.Sprintf("that is %s for skipping and %s for congestion or loss, which also scatter exact runs; compare several seeds",
+			formatPercent(f.ErrorBound-f.Scatter), formatPercent(f.Scatter)))
 	}
-	if f.Scatters {
-		lines = slices.Insert(lines, 2, "plus the scatter that congestion causes between exact runs too; compare several seeds")
-	}
-	return lines
+	return append(lines, "without a bound: "+f.Extrapolated, "simulated time only: "+f.Omitted)
 }
 
 func formatPercent(fraction float64) string {

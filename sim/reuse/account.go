@@ -63,18 +63,21 @@ func (a *account) addAudit(duration float64, sc *scenario) {
 func (s *Supervisor) Finish(end clock.Time, report *result.FastForward) {
 	s.handleEvents(end)
 	s.forEachReplay(func(k *call) { s.creditProgress(k) })
+	if s.firstHold > 0 {
+		report.NoteEstimate(result.NS(s.firstHold))
+	}
 	for _, c := range s.collectives {
 		c.account.sampling += math.Sqrt(c.variance)
 	}
 	for _, a := range s.accounts {
-		report.Scatters = report.Scatters || a.contended
+		report.Contended = report.Contended || a.contended
 		row, time := a.row, max(a.time, 1)
 		row.Replayed = min(int64(math.Ceil(a.replayed*(1-1e-9))), row.Calls)
 		// Calls scatter, so only the part of a difference beyond that is evidence of a bias.
 		bias := max(math.Abs(a.measured-a.predicted)-2*math.Sqrt(a.variance), 0) / max(a.measured, 1)
-		row.AuditError, row.ErrorBound = bias, max(a.sampling/time, bias)+a.switching/time
+		row.AuditError, row.ReplayError = bias, max(a.sampling/time, bias)+a.switching/time
 		if report.Calls = append(report.Calls, row); a.replayed > 0 {
-			report.ErrorBound = max(report.ErrorBound, s.tolerance, row.ErrorBound/a.dilution)
+			report.ErrorBound = max(report.ErrorBound, s.tolerance, row.ReplayError/a.dilution)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package reuse
 
 import (
+	"cmp"
 	"container/heap"
 	"slices"
 
@@ -33,6 +34,7 @@ type call struct {
 
 	audited   bool
 	disturbed bool // it, or a call that it contends with, has met a fault or foreign traffic
+	coupled   bool // see isCoupled
 	simulated bool // it has sent packets
 	replayed  bool // a transfer has finished without packets
 	finishing bool // see letFinish
@@ -83,7 +85,14 @@ func (s *Supervisor) openCall(at clock.Time, c *collective, number int64, held b
 func (s *Supervisor) beginCall(at clock.Time, k *call) {
 	k.begin, k.script = at, script{{0, k.contention}}
 	k.key, k.throttle = s.classifyStart(k)
-	k.lastGap = at.Sub(k.firstEntry)
+	k.lastGap, k.coupled = at.Sub(k.firstEntry), s.isCoupled(k)
+}
+
+// isCoupled reports whether k may share queues with the previous call of its group. The
+// ranks that leave a pipelined tree first then delay the others a little more with each
+// call. Any replay would reset that drift, so not even an audit could reveal it.
+func (s *Supervisor) isCoupled(k *call) bool {
+	return k.pipelinedTree && k.number > 0 && k.firstEntry < s.groupEnds[k.group].Add(k.ideal/8)
 }
 
 // endCall removes a call whose transfers have all finished.
@@ -94,6 +103,7 @@ func (s *Supervisor) endCall(k *call) {
 		s.heldCalls--
 	}
 	c.account.addCall(k)
+	s.groupEnds[c.group] = k.end
 	switch {
 	case k.disturbed:
 		s.pollFaults()
@@ -136,6 +146,7 @@ func (s *Supervisor) setHeld(k *call, held bool) {
 	}
 	if k.held = held; held {
 		s.heldCalls++
+		s.firstHold = cmp.Or(s.firstHold, s.now)
 	} else if !k.simulated {
 		k.simulated, k.incidents = true, s.countIncidents(k.collective)
 	}
@@ -228,7 +239,7 @@ func (s *Supervisor) needsPackets(k *call) bool {
 	switch {
 	case k.unfinished == 0, k.finishing && s.letFinish(k):
 		return false
-	case k.disturbed || k.audited || !k.held && s.budgetOf(k.collective) <= 0:
+	case k.disturbed || k.audited || k.coupled || !k.held && s.budgetOf(k.collective) <= 0:
 		return true
 	case !k.held && k.contention != 0 && s.budgetOf(k.collective)/3 < k.lastGap:
 		return true // the next call could not be held, and would interrupt the neighbours again

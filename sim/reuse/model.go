@@ -9,6 +9,7 @@ import (
 	"github.com/rocemu/rocemu/nodes/roce"
 	"github.com/rocemu/rocemu/report/result"
 	"github.com/rocemu/rocemu/sim/credit"
+	"github.com/rocemu/rocemu/topology/job"
 	"github.com/rocemu/rocemu/topology/plan"
 )
 
@@ -34,11 +35,12 @@ type Model struct {
 // A collective is the state of a [plan.Collective].
 type collective struct {
 	*shape
-	account *account
-	flows   []*flow
-	claims  []*claim
-	group   *plan.Group
-	planned int64 // calls in the whole run; negative if the job is endless
+	account       *account
+	flows         []*flow
+	claims        []*claim
+	group         *plan.Group
+	planned       int64 // calls in the whole run; negative if the job is endless
+	pipelinedTree bool  // it passes several chunks along a tree
 
 	calls      []*call             // in progress, oldest first
 	gateClosed bool                // flows that enter a new call are held until the next tick at least
@@ -157,6 +159,7 @@ func (m *Model) addCollective(j *plan.Job, spec *plan.Collective, ideal clock.Du
 		}
 		f.from, f.to, f.roundTrip = members[f.spec.From], members[f.spec.To], latencyOf(f.data)+latencyOf(f.acks)
 		m.flows[t.Flow], c.flows = f, append(c.flows, f)
+		c.pipelinedTree = c.pipelinedTree || spec.Algorithm == job.Tree && t.Requests > 1
 		// A receive queue that is refilled late may run empty only after many calls.
 		reusable = reusable && (f.spec.Verb == roce.Write || m.plan.QPs[f.spec.QP].BParams.RecvRepost == 0)
 		fmt.Fprintln(digest, f.from, f.to, f.requests, f.spec.Size, m.addClaims(f, claims, sources))

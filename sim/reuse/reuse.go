@@ -27,6 +27,7 @@ import (
 	"github.com/rocemu/rocemu/nodes/fabric"
 	"github.com/rocemu/rocemu/nodes/rnic"
 	"github.com/rocemu/rocemu/sim/credit"
+	"github.com/rocemu/rocemu/topology/plan"
 )
 
 // While no flow can be held and all calls are long, ticks are further apart, so that
@@ -56,8 +57,10 @@ type Supervisor struct {
 	now         clock.Time // of the latest tick
 	nextTick    clock.Time
 	events      eventQueue
-	dirty       []*collective // to be decided at this tick
-	component   []*collective // scratch space for findComponent
+	dirty       []*collective              // to be decided at this tick
+	component   []*collective              // scratch space for findComponent
+	firstHold   clock.Time                 // when a call was first held; 0 until then
+	groupEnds   map[*plan.Group]clock.Time // of the latest call
 	heldCalls   int
 	closedGates int
 	storedFlows int          // over all outcomes
@@ -68,7 +71,7 @@ type Supervisor struct {
 // Supervise attaches a new supervisor to a fabric that has not run yet. The caller must
 // call [Supervisor.Tick] before each step. A model can supervise only one run.
 func (m *Model) Supervise(f Fabric) *Supervisor {
-	s := &Supervisor{Model: m, fabric: f}
+	s := &Supervisor{Model: m, fabric: f, groupEnds: map[*plan.Group]clock.Time{}}
 	for _, dev := range m.plan.RNICs {
 		f.RNICs[dev].Supervise(s)
 	}

@@ -133,7 +133,7 @@ func newOutcome(k *call) *outcome {
 
 // learnOutcome adds a simulated call to its scenario, and reports whether that is trusted.
 func (s *Supervisor) learnOutcome(k *call) bool {
-	if k.cost > s.slackOf(k.shape) || len(k.script) > maxChanges {
+	if k.cost > s.slackOf(k.shape) || len(k.script) > maxChanges || k.coupled {
 		return false
 	}
 	o := newOutcome(k)

@@ -52,6 +52,9 @@ func (f *FastForward) formatText() string {
 	case f.Hops == nil:
 		return lead + "steady phases are skipped, but the file does not show whether rates will settle.\n"
 	}
-	return lead + fmt.Sprintf("repeated calls are replayed: about %.3g to %.3g hops and %.1f to %.1f s on one core, depending on contention.\n"+
-		"Calls that meet faults, pauses or plain flows add to that.\n", f.Hops[0], f.Hops[1], f.CPUS[0], f.CPUS[1])
+	cost := fmt.Sprintf("%.3g hops and %.1f s on one core", f.Hops[0], f.CPUS[0])
+	if f.Hops[1] > f.Hops[0] {
+		cost = fmt.Sprintf("%.3g to %.3g hops and %.1f to %.1f s on one core, depending on contention", f.Hops[0], f.Hops[1], f.CPUS[0], f.CPUS[1])
+	}
+	return lead + "repeated calls are replayed: about " + cost + ".\nCalls that meet faults, pauses or plain flows add to that.\n"
 }

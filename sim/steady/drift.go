@@ -31,6 +31,18 @@ func (d *Detector) runsOut(t *track, within float64) bool {
 	return loss > 0 && loss*within/d.measuredTime() > t[Intervals]
 }
 
+// fillsWindow reports whether flow i posts requests faster than it completes them, so
+// that each takes longer than the one before.
+func (d *Detector) fillsWindow(i int) bool {
+	f := &d.flows[i]
+	if f.mode != byRequests || f.Flow.Interval == 0 || f.Outstanding >= int64(f.Flow.Window) {
+		return false
+	}
+	s := d.seriesOf(i)
+	shortfall := 1 - product(f.requestRate(), float64(f.Flow.Interval)) - product(confidence, math.Sqrt(s.varianceOfMean()))
+	return shortfall*d.remainingTime(f) > float64(f.Flow.Interval)
+}
+
 // ampleSlack is the ratio of line rate to actual rate from which occasional rate cuts
 // cannot slow a flow.
 const ampleSlack = 16
@@ -172,7 +184,7 @@ func (d *Detector) slipsOutOfStep(within float64) bool {
 	rateAt := map[int]float64{} // of the previous such flow, by port
 	for _, g := range d.groups {
 		f := &d.flows[g.members[0]]
-		if g.relation != alone || f.mode != byRequests || f.Flow.Window > 1 {
+		if g.relation != alone || f.mode != byRequests || f.Flow.Window > 1 && f.Flow.Interval == 0 {
 			continue
 		}
 		for _, port := range d.Fabric.Path(g.members[0]) {

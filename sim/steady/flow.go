@@ -111,6 +111,9 @@ func (d *Detector) measureFlow(i int) Obstacle {
 	if f.mode == byRequests && f.Flow.Interval > 0 && f.requestRate()*float64(f.Flow.Interval) > 1+product(unmeasured, d.Tolerance) {
 		return Drifts // the flow will slow down when it has caught up with its schedule
 	}
+	if d.fillsWindow(i) {
+		return Drifts
+	}
 	return d.checkThrottling(i)
 }
 

@@ -64,13 +64,23 @@ func measureError(t *testing.T, fast, exact *result.Result) (worst float64) {
 	return max(worst, relativeError(sumPayload(fast), sumPayload(exact)))
 }
 
-// measureScatter returns how much an exact run changes if its server cables differ by
+// measureScatter returns how much an exact run changes if its cables differ by
 // a few metres.
 func measureScatter(t *testing.T, text string, exact *result.Result) (worst float64) {
 	for _, length := range []string{"1m", "2m", "4m", "5m", "6m", "7m"} {
 		worst = max(worst, measureError(t, runFabric(t, text, 1, "topology.links.server.length="+length), exact))
 	}
-	return worst
+	return max(worst, measureError(t, runFabric(t, text, 1, "topology.links.uplink.length=1m"), exact))
+}
+
+// phaseBound returns the detector's own bound, which is tighter than the stated one.
+func phaseBound(ff *result.FastForward) (bound float64) {
+	for _, p := range ff.Phases {
+		if bound = max(bound, p.ErrorBound); p.Audit != nil {
+			bound = max(bound, p.Audit.Error)
+		}
+	}
+	return bound
 }
 
 func sumPayload(r *result.Result) (bytes int64) {
@@ -125,8 +135,8 @@ workload:
 	return kind + ", " + control, text
 }
 
-// TestBoundHoldsOnRandomFabrics also logs the distribution of the errors. The bound is
-// statistical, so one in 50 may exceed it, but none by a factor of three.
+// TestBoundHoldsOnRandomFabrics also logs the distribution of the errors. None may exceed
+// the stated bound. One in 50 may exceed that of its phases plus the measured scatter.
 func TestBoundHoldsOnRandomFabrics(t *testing.T) {
 	var errs, gains []float64
 	exceeded, scattered, alarms := 0, 0, 0
@@ -142,21 +152,25 @@ func TestBoundHoldsOnRandomFabrics(t *testing.T) {
 		e, gain := measureError(t, fast, exact), float64(exact.Engine.FrameHops)/float64(fast.Engine.FrameHops)
 		errs, gains, alarms = append(errs, 100*e), append(gains, gain), alarms+ff.AuditsFailed
 		t.Logf("%d %s: error %.3f%%, bound %.2f%%, %.1f times fewer hops, %d failed audits", seed, kind, 100*e, 100*ff.ErrorBound, gain, ff.AuditsFailed)
-		if e > ff.ErrorBound && ff.Scatters {
+		if e > ff.ErrorBound {
+			t.Errorf("seed %d: error %.2f%% with a stated bound of %.2f%%", seed, 100*e, 100*ff.ErrorBound)
+		}
+		bound := phaseBound(ff)
+		if e > bound && ff.Scatter > 0 {
 			scatter := 0.0
-			for delay := 0; delay < 2000 && e-scatter > ff.ErrorBound; delay += 530 {
+			for delay := 0; delay < 2000 && e-scatter > bound; delay += 530 {
 				_, delayed := drawFabric(seed, delay)
 				scatter = max(scatter, measureScatter(t, delayed, exact))
 			}
 			t.Logf("%d: exact runs scatter by %.3f%%", seed, 100*scatter)
 			e, scattered = e-scatter, scattered+1
 		}
-		if e > ff.ErrorBound {
+		if e > bound {
 			exceeded++
-			t.Logf("the bound is exceeded:\n%s", text)
+			t.Logf("the bound of the phases is exceeded:\n%s", text)
 		}
-		if e > 3*ff.ErrorBound {
-			t.Errorf("seed %d: error %.2f%% with a bound of %.2f%%", seed, 100*e, 100*ff.ErrorBound)
+		if e > 3*bound && ff.Scatter == 0 {
+			t.Errorf("seed %d: error %.2f%% with a bound of %.2f%%", seed, 100*e, 100*bound)
 		}
 	}
 	n := len(errs)

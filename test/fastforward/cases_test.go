@@ -48,8 +48,8 @@ func TestEstimatesMatchExactRuns(t *testing.T) {
 			if fast.Engine.FrameHops*3 > exact.Engine.FrameHops || ff.Audits != len(ff.Phases) || ff.AuditsFailed > 0 {
 				t.Errorf("%d of %d hops: %q", fast.Engine.FrameHops, exact.Engine.FrameHops, ff.Describe())
 			}
-			if e := measureError(t, fast, exact); e > ff.ErrorBound || ff.ErrorBound > 0.01 {
-				t.Errorf("error %.4f, bound %.4f", e, ff.ErrorBound)
+			if e := measureError(t, fast, exact); e > phaseBound(ff) || phaseBound(ff) > 0.01 {
+				t.Errorf("error %.4f, bound %.4f", e, phaseBound(ff))
 			}
 			compareDetails(t, fast, exact)
 		})
@@ -111,6 +111,30 @@ func TestSlowChangesAreNotPostponed(t *testing.T) {
 	}
 }
 
+// The rates of these flows are constant, but their completion times are not.
+func TestCompletionTimesThatDriftAreSimulated(t *testing.T) {
+	for _, lines := range []string{
+		"{name: a, from: rnic1, to: rnic5, verb: write, size: 32KB, count: 2000, interval: 10us, window: 2000}",
+		`{name: a, from: rnic1, to: rnic4, verb: write, size: 32KB, count: 1000, interval: 40us, window: 2},
+  {name: b, from: rnic2, to: rnic4, verb: write, size: 32KB, count: 1000, interval: 40040ns, start: 15us, window: 2}`,
+	} {
+		text := twoRacks + "workload: [" + lines + "]"
+		compareDetails(t, runFabric(t, text, 1, onePercent), runFabric(t, text, 1))
+	}
+}
+
+// In these fabrics, DCQCN amplifies the effect of a jump.
+func TestBoundIncludesScatter(t *testing.T) {
+	for _, seed := range []int{1022, 1117} {
+		_, text := drawFabric(seed, 0)
+		fast := runFabric(t, text, 1, onePercent)
+		ff := fast.FastForward
+		if e := measureError(t, fast, runFabric(t, text, 1)); e > ff.ErrorBound || !strings.Contains(strings.Join(ff.Describe(), " "), "for congestion") {
+			t.Errorf("seed %d: error %.4f: %q", seed, e, ff.Describe())
+		}
+	}
+}
+
 func TestWorkersAndWindowsDoNotMatter(t *testing.T) {
 	const text = "topology: {spines: 2, leaves: 4, servers: 8}\nworkload: [{name: a, pattern: ring-allreduce, size: 1MB, count: 40}]"
 	encode := func(r *result.Result) string {
@@ -151,7 +175,7 @@ func TestAuditExposesWrongPrediction(t *testing.T) {
 		t.Fatal(err)
 	}
 	ff := r.FastForward
-	if ff.AuditsFailed != 1 || ff.ErrorBound < 0.15 || ff.ErrorBound > 0.21 || !strings.Contains(ff.Describe()[0], "FAILED") {
+	if ff.AuditsFailed != 1 || ff.ErrorBound < 0.15 || ff.ErrorBound > 0.21 || !strings.Contains(ff.Describe()[0], "FAILED") || !strings.Contains(ff.Describe()[1], "unknown") {
 		t.Errorf("%q", ff.Describe())
 	}
 	if !slices.ContainsFunc(r.Findings, func(f result.Finding) bool { return f.Code == result.CodeAuditFailed }) {

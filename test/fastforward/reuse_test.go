@@ -101,6 +101,16 @@ func TestReplayFollowsDriftingContention(t *testing.T) {
 	compareReplay(t, text, 1, "topology.links.uplink.rate=100Gbps", "rnics.all.congestion=none", "switches.all.buffer.size=64MiB")
 }
 
+// The first three calls of this tree all-reduce are 5 % faster than the later ones.
+func TestOverlappingTreesAreSimulated(t *testing.T) {
+	for _, set := range []string{"workload.job0.compute=3us", "workload.job0.sizes=[1MB, 2MB]"} {
+		if e := measureError(t, runFabric(t, drawJob(1024), 1, set, replaying), runFabric(t, drawJob(1024), 1, set)); e > 0.01 {
+			t.Errorf("%s: the error is %.2f%%", set, 100*e)
+		}
+	}
+	compareReplay(t, drawJob(1024), 3, "workload.job0.compute=300us")
+}
+
 func TestReplayRepeatsContention(t *testing.T) {
 	text := gpuFabric + `  - name: job
     count: 40
@@ -199,8 +209,9 @@ func TestBoundHoldsOnRandomJobs(t *testing.T) {
 		}
 		exact := runFabric(t, text, 1)
 		e, bound := measureError(t, fast, exact), fast.FastForward.ErrorBound
-		if errs = append(errs, 100*e); e > bound && fast.FastForward.Scatters {
-			bound += measureScatter(t, text, exact)
+		errs = append(errs, 100*e)
+		if own := bound - fast.FastForward.Scatter; e > own {
+			bound = min(bound, own+measureScatter(t, text, exact))
 		}
 		t.Logf("%d: error %.2f%%, allowed %.2f%%, %.1f times fewer hops, %d failed audits", seed, 100*e, 100*bound,
 			float64(exact.Engine.FrameHops)/float64(fast.Engine.FrameHops), fast.FastForward.AuditsFailed)
