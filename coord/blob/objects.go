@@ -17,7 +17,11 @@ type Objects struct {
 	stream jetstream.Stream // holds Bucket
 }
 
-const bucket = "rocemu"
+const (
+	bucket      = "rocemu"
+	chunkPrefix = "$O." + bucket + ".C."
+	metaPrefix  = "$O." + bucket + ".M."
+)
 
 // lookupTimeout leaves a reader time to try other stores if this one is down.
 const lookupTimeout = 2 * time.Second
@@ -50,17 +54,24 @@ func OpenObjects(ctx context.Context, js jetstream.JetStream, replicas int, wait
 	}
 }
 
+// createBucket creates the stream that NATS ADR-20 defines for an object store, but
+// without direct gets. The server answers a direct get in the connection's read loop,
+// so a stuck store would block the member's heartbeats too.
 func createBucket(ctx context.Context, js jetstream.JetStream, replicas int) (Store, error) {
-	o, err := js.CreateOrUpdateObjectStore(ctx, jetstream.ObjectStoreConfig{Bucket: bucket, Replicas: max(1, replicas), Storage: jetstream.FileStorage})
+	config := jetstream.StreamConfig{
+		Name: "OBJ_" + bucket, Subjects: []string{chunkPrefix + ">", metaPrefix + ">"},
+		Replicas: max(1, replicas), Storage: jetstream.FileStorage, Discard: jetstream.DiscardNew, AllowRollup: true,
+	}
+	stream, err := js.CreateOrUpdateStream(ctx, config)
 	if _, refused := errors.AsType[*jetstream.APIError](err); refused { // a full disk must not keep members from starting
-		if existing, e := js.ObjectStore(ctx, bucket); e == nil {
-			o, err = existing, nil
+		if existing, e := js.Stream(ctx, config.Name); e == nil {
+			stream, err = existing, nil
 		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("blob: object store: %w", err)
 	}
-	stream, err := js.Stream(ctx, "OBJ_"+bucket)
+	o, err := js.ObjectStore(ctx, bucket)
 	if err != nil {
 		return nil, fmt.Errorf("blob: object store: %w", err)
 	}
@@ -119,8 +130,8 @@ func (j Objects) Sweep(ctx context.Context, keep map[string]bool, older time.Tim
 // NATS ADR-20 defines. ObjectStore.Delete would leave a marker behind, which every
 // later sweep would have to read.
 func (j Objects) purgeObject(ctx context.Context, o *jetstream.ObjectInfo) error {
-	for _, subject := range []string{"M." + base64.URLEncoding.EncodeToString([]byte(o.Name)), "C." + o.NUID} {
-		if err := j.stream.Purge(ctx, jetstream.WithPurgeSubject("$O."+bucket+"."+subject)); err != nil {
+	for _, subject := range []string{metaPrefix + base64.URLEncoding.EncodeToString([]byte(o.Name)), chunkPrefix + o.NUID} {
+		if err := j.stream.Purge(ctx, jetstream.WithPurgeSubject(subject)); err != nil {
 			return err
 		}
 	}

@@ -40,8 +40,9 @@ const (
 	shutdownLimit = 30
 )
 
-// ErrStuck means that the server has stopped responding, which JetStream can do
-// after a failed write. The server still holds its ports, so the process must restart.
+// ErrStuck means that the server has stopped responding. nats-server 2.15 deadlocks
+// if its disk fills up during a purge. The server still holds its ports, so the
+// process must restart.
 var ErrStuck = errors.New("the NATS server has stopped responding")
 
 // Config describes a server.

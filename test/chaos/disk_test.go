@@ -10,7 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/rocemu/rocemu/coord"
+	"github.com/rocemu/rocemu/coord/blob"
 	"github.com/rocemu/rocemu/coord/ledger"
 )
 
@@ -162,4 +166,39 @@ func (m *machines) setDiskFull(name string, full bool) {
 		}
 	}
 	m.t.Error(err)
+}
+
+// nats-server deadlocks if a purge finds its disk full. Runs must still finish, and
+// the store must work again after the repair.
+func TestPurgeOnFullDiskOfNATS(t *testing.T) {
+	skipUnlessChaos(t)
+	m := startMachines(t, 1, 1, 1, func(m *machines) {
+		if err := m.mountDisk(natsDisk); err != nil {
+			t.Skipf("needs root: %v", err)
+		}
+	})
+	conn, err := nats.Connect(fmt.Sprint("127.0.0.1:", m.ports[0]))
+	m.check(err)
+	defer conn.Close()
+	js, err := jetstream.New(conn)
+	m.check(err)
+	store, err := blob.OpenObjects(t.Context(), js, 1, patience)
+	m.check(err)
+	for i := range 200 { // their tombstones need more than one block
+		_, err = store.Put(within(t, patience), []byte{byte(i)})
+		m.check(err)
+	}
+	m.setDiskFull(natsDisk, true)
+	if store.Sweep(within(t, 3*time.Second), nil, time.Now()) == nil {
+		t.Fatal("the sweep succeeded on a full disk")
+	}
+	m.until("the report", func(s *coord.Status) bool { return strings.Contains(fmt.Sprint(s.Problems), "no space left") })
+	p := fabric{file: "incast.yaml"}.plan(t)
+	got, _, _ := m.result(m.submit(p, 2, nil), nil)
+	same(t, got, alone(t, p))
+	m.setDiskFull(natsDisk, false)
+	m.until("the repair", func(s *coord.Status) bool {
+		_, err := store.Put(within(t, time.Second), []byte("repaired"))
+		return err == nil && len(s.Problems) == 0
+	})
 }
