@@ -16,13 +16,13 @@ type planFlags struct {
 	fileFlags
 	Memory  string `flag:"memory" was:"budget" help:"allow the run <SIZE> of memory (default 80 % of the available memory)"`
 	Probe   string `flag:"probe" help:"measure this machine by running the fabric for <DURATION> after every QP has started; 0s only estimates"`
-	Latency string `flag:"latency" help:"assume a network latency of <DURATION> from one machine through NATS to another"`
+	Latency string `flag:"network-latency" help:"assume a network latency of <DURATION> from one machine through NATS to another"`
 }
 
 func (a *app) planCmd() *cobra.Command {
 	f := planFlags{Probe: "500ms", Latency: "50us"}
 	return a.command(verb{
-		use:   "plan FILE [--memory 8GiB] [--probe 500ms] [--latency 50us]",
+		use:   "plan FILE [--memory 8GiB] [--probe 500ms] [--network-latency 50us]",
 		short: "Estimate time and memory, and recommend workers and processes",
 		long: `Estimates memory, frame hops and windows from the file, and runs the fabric
 briefly to measure this machine. A run of up to six times --probe is followed to
@@ -48,7 +48,7 @@ func (a *app) runPlan(ctx context.Context, files []string, f *planFlags) error {
 	}
 	latency, err := time.ParseDuration(f.Latency)
 	if err != nil || latency < 0 || latency > time.Second {
-		return fmt.Errorf("--latency %q: want a one-way time from 0s to 1s, such as 50us", f.Latency)
+		return fmt.Errorf("--network-latency %q: want a one-way time from 0s to 1s, such as 50us", f.Latency)
 	}
 	budget := sizing.DefaultBudget()
 	if f.Memory != "" {
