@@ -3,6 +3,7 @@ package natsbus
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"testing"
 	"time"
@@ -309,11 +310,16 @@ func TestRetentionReusesMemory(t *testing.T) {
 		checkpoint()
 	}
 	held, hash, _ := r.findBatch(n - 1)
-	if allocs := testing.AllocsPerRun(1, func() {
-		for range 20 {
-			checkpoint()
-		}
-	}); allocs > 0 {
+	// AllocsPerRun also counts other goroutines, which can only add to the minimum.
+	allocs := math.Inf(1)
+	for range 10 {
+		allocs = min(allocs, testing.AllocsPerRun(1, func() {
+			for range 20 {
+				checkpoint()
+			}
+		}))
+	}
+	if allocs > 0 {
 		t.Errorf("%v allocations in the steady state", allocs)
 	}
 	if HashOf(held) != hash {
