@@ -118,7 +118,7 @@ func (w *simWorld) commands(faults int, span time.Duration) {
 		faults = 0
 	}
 	for range faults {
-		f := &ledger.Fault{Text: fmt.Sprintf("disturb %d %d", w.rng.IntN(w.plan.spec.Relays), len(w.client.cmds)+1)}
+		f := &ledger.Fault{Text: fmt.Sprintf("disturb %d %d", w.rng.IntN(w.plan.spec.Relays), 10*(len(w.client.cmds)+1))}
 		if w.chance(0.3) {
 			f.Requested = clock.Time(w.rng.Int64N(int64(300 * clock.Microsecond)))
 		}

@@ -219,7 +219,11 @@ func (r *Runner) applySnapshot(data []byte) error {
 			g.faults = append(g.faults, f)
 			continue
 		}
-		g.admitted.lastFault = max(g.admitted.lastFault, f.At)
+		if f.At > h.idle.lastFault {
+			// The fault's stretch had not begun. Other slots may have taken their
+			// snapshots before they admitted it, so every gate admits it again.
+			g.faults, g.restored = append(g.faults, f), append(g.restored, f.Seq)
+		}
 		if !f.Clear {
 			if err := r.fabric.Schedule(&f); err != nil {
 				return err

@@ -28,7 +28,8 @@ type gate struct {
 	run     *ledger.Run // copy of the ledger's run; nil before the first refresh
 	version uint64      // version of the replica that run was copied from
 
-	faults     []ledger.Fault // not yet scheduled in the fabric, in order of effect
+	faults     []ledger.Fault // not yet admitted, in order of effect
+	restored   []uint64       // Seq of the faults among them that the fabric has from a snapshot
 	faultsSeen int            // number of entries of run.Faults read so far
 	stopped    bool           // the stop has been passed to the engine
 
@@ -116,7 +117,7 @@ func (g *gate) nextCommand(now clock.Time) clock.Time {
 	if len(g.faults) > 0 {
 		next = min(next, g.faults[0].At)
 	}
-	if g.admitted.lastFault >= now { // scheduled before a snapshot, but not yet executed
+	if g.admitted.lastFault >= now { // admitted, but not yet executed
 		next = min(next, g.admitted.lastFault)
 	}
 	return next
@@ -139,8 +140,10 @@ func (g *gate) nextWake() clock.Time { return g.run.NextWake(g.admitted.windowEn
 func (g *gate) admitStretch(e *actors.Engine, start, end clock.Time) (clock.Time, error) {
 	e.ShortenStretch(end)
 	for len(g.faults) > 0 && g.faults[0].At < end {
-		if err := g.fabric.Schedule(&g.faults[0]); err != nil {
-			return 0, err
+		if !slices.Contains(g.restored, g.faults[0].Seq) {
+			if err := g.fabric.Schedule(&g.faults[0]); err != nil {
+				return 0, err
+			}
 		}
 		g.admitted.lastFault = max(g.admitted.lastFault, g.faults[0].At)
 		g.faults = g.faults[1:]
@@ -183,7 +186,9 @@ func (g *gate) awaitLedger(ctx context.Context, at Position, want clock.Time) {
 // fabric does not have yet.
 func (g *gate) unscheduledFaults() (seqs []uint64) {
 	for i := range g.faults {
-		seqs = append(seqs, g.faults[i].Seq)
+		if !slices.Contains(g.restored, g.faults[i].Seq) {
+			seqs = append(seqs, g.faults[i].Seq)
+		}
 	}
 	return seqs
 }
