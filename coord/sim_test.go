@@ -142,14 +142,6 @@ func TestSimulatedCluster(t *testing.T) {
 	t.Logf("%d seeds in %v: %d runs, %d events, %d checkpoints, %d snapshots owed, %d moves; disruption: %s", n, time.Since(t0).Round(time.Millisecond), runs, steps, ckpts, kept, moves, strings.Join(l, ", "))
 }
 
-// In seed 2084, only a replaying slot has admitted a fault when it takes a named
-// snapshot. The restored run gets earlier faults, and its slots must still agree.
-func TestRestoreWithFaultAdmittedByOneSlot(t *testing.T) {
-	if r := simulate(t, 2084, nil); r.err != "" || r.disruptions["restore"] == 0 || r.moves == 0 {
-		t.Errorf("%d moves, disruptions %v: %s", r.moves, r.disruptions, r.err)
-	}
-}
-
 // A seed determines the whole execution, whatever GOMAXPROCS is.
 func TestSimulationRepeats(t *testing.T) {
 	first, n := simNumber("SIM_FIRST", 1), simNumber("SIM_REPEATS", 6)

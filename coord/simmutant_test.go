@@ -151,7 +151,7 @@ var simMutants = []simMutant{
 		{"slot/gate.go", "next = min(next, g.faults[0].At)", ""},
 	}},
 	{"islands: a restored slot forgets the fault in its window", []simEdit{
-		{"slot/gate.go", "g.admitted.lastFault >= now", "false"},
+		{"slot/checkpoint.go", "f.At > h.idle.lastFault", "false"},
 	}},
 	{"islands: a stretch is shortened to fit the grant", []simEdit{
 		{"slot/gate.go", "max(g.nextCommand(e.Now()),", "max(min(g.run.Grant, g.nextCommand(e.Now())),"},
