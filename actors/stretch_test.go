@@ -13,9 +13,14 @@ func podSpec(seed uint64, islands int) actortest.Spec {
 	return actortest.Spec{Seed: seed, Relays: 16, Pods: 4, Islands: islands, Burst: 6, Poll: clock.Duration(3+seed%40) * actortest.Grid}
 }
 
+// slotCounts describes how slot 0 divided time.
+type slotCounts struct {
+	actors.Exchanges
+	passes int // windows or rounds, plus one per stretch
+}
+
 // runSlots runs a fabric on one engine per slot and compares it with the oracle.
-// It returns the exchanges of slot 0.
-func runSlots(t *testing.T, s actortest.Spec, stride int, stretch clock.Duration, slotOf func(d int) int) actors.Exchanges {
+func runSlots(t *testing.T, s actortest.Spec, stride int, stretch clock.Duration, slotOf func(d int) int) (counts slotCounts) {
 	t.Helper()
 	owner, slots := make([]int32, s.Relays), 0
 	for d := range owner {
@@ -35,21 +40,25 @@ func runSlots(t *testing.T, s actortest.Spec, stride int, stretch clock.Duration
 			}
 		}
 	}
+	engines[0].Collect = func(clock.Time) clock.Time { counts.passes++; return clock.Never }
 	for slot, r := range actortest.RunSlots(engines, division, owner) {
 		if r.End != actors.Idle || r.At != want.End {
 			t.Errorf("%+v: slot %d ended at %v (%v), the oracle at %v", s, slot, r.At, r.End, want.End)
 		}
 	}
 	var got actors.Digest
+	var events uint64
 	for _, e := range engines {
+		events += e.Totals().Events
 		if got = got.Plus(e.Digest()); e.Windows() != engines[0].Windows() {
 			t.Errorf("%+v: slots count %d and %d windows", s, e.Windows(), engines[0].Windows())
 		}
 	}
-	if got != want.Digest {
-		t.Errorf("%+v, stride %d, stretch %v: digest %v, oracle %v", s, stride, stretch, got, want.Digest)
+	if got != want.Digest || events != want.Events {
+		t.Errorf("%+v, stride %d, stretch %v: digest %v, %d events; oracle %v, %d", s, stride, stretch, got, events, want.Digest, want.Events)
 	}
-	return engines[0].Exchanges()
+	counts.Exchanges = engines[0].Exchanges()
+	return counts
 }
 
 // An island that runs out of work executes its periodic events up to the end of
@@ -83,10 +92,15 @@ func TestRoundsOverProcesses(t *testing.T) {
 	odd.Private = 6
 	for _, s := range []actortest.Spec{bipartiteSpec(1), bipartiteSpec(2), odd} {
 		s.Window = actortest.Grid
-		for _, stride := range []int{0, 5, 16} {
-			for _, slots := range []uint64{2, 5} {
-				for place := range uint64(2) {
-					runSlots(t, s, stride, clock.Millisecond, func(d int) int { return int(clock.Mix(place, uint64(d), 5) % slots) })
+		for _, slots := range []uint64{2, 5} {
+			for place := range uint64(2) {
+				slotOf := func(d int) int { return int(clock.Mix(place, uint64(d), 5) % slots) }
+				windows := runSlots(t, s, 0, clock.Millisecond, slotOf)
+				for _, stride := range []int{5, 16} {
+					rounds := runSlots(t, s, stride, clock.Millisecond, slotOf)
+					if s.Even && (rounds.passes >= windows.passes || rounds.Meetings > windows.Meetings*4/3) {
+						t.Errorf("seed %d, stride %d, %d slots: %+v with rounds, %+v without", s.Seed, stride, slots, rounds, windows)
+					}
 				}
 			}
 		}
