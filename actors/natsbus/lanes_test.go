@@ -36,7 +36,9 @@ func TestDigestWithSharedMemory(t *testing.T) {
 		shareMemory(t, dir, ps[:2]...)
 		shareMemory(t, t.TempDir(), ps[2])
 		got, stats := finish(t, ps)
-		if got != want || stats[0].Shared != stats[0].Windows || stats[2].Shared != 0 {
+		// A retransmission can overtake the first transmission, which the lane then declines.
+		declined := stats[0].Windows - stats[0].Shared
+		if got != want || declined > min(stats[0].Resent, stats[0].Windows/20) || stats[2].Shared != 0 {
 			t.Errorf("hub %v: digest %v, oracle %v; %+v", viaHub, got, want, stats)
 		}
 		if left, _ := os.ReadDir(dir); len(left) > 0 {
