@@ -47,6 +47,11 @@ func (r *Run) addFaults(e *Entry, seq uint64) Result {
 	var at clock.Time
 	for _, f := range e.Faults() {
 		f.Seq, f.KnownAfter, f.At = seq, r.Grant, max(f.Requested, r.Grant)
+		if f.Clear && f.Requested == 0 {
+			if old := r.findFault(f.Name); old != nil && old.At == f.At && old.Seq != seq {
+				f.At++ // no grant has followed the fault, so this is its earliest end
+			}
+		}
 		if refusal := r.addFault(f); refusal != "" {
 			r.Faults = had
 			return refuse("%s", refusal)

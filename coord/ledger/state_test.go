@@ -386,3 +386,14 @@ func TestSlotWithProgramsStays(t *testing.T) {
 		}
 	}
 }
+
+// A script can clear a fault before the leader has granted more time.
+func TestClearDirectlyAfterFault(t *testing.T) {
+	s := NewState()
+	s.Apply(&Entry{Kind: KindSubmit, Spec: &RunSpec{ID: "r", Files: []File{{Name: "f"}}}})
+	s.Apply(&Entry{Kind: KindGrant, At: 100})
+	s.Apply(&Entry{Kind: KindFault, Fault: &Fault{Name: "x", Text: "x"}})
+	if r := s.Apply(&Entry{Kind: KindFault, Fault: &Fault{Name: "x", Clear: true}}); r.Err != "" || r.At != 101 {
+		t.Errorf("got %+v, want an end at 101ps", r)
+	}
+}
