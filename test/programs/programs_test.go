@@ -190,7 +190,8 @@ done
 emuctl exec --on rnic5 -- rping -s -C 1 &
 await pgrep -P $! rping
 emuctl exec --on rnic1 -- rping -c -a rnic5 -C 1 -V -v
-await sh -c "! ls -l /proc/$fabric/fd | grep -e memfd -e /mem -e /stat"
+# The Raft log belongs to the fabric, not to a program.
+await sh -c "! ls -l /proc/$fabric/fd | grep -v memfd:raft | grep -e memfd -e /mem -e /stat"
 emuctl exec --on rnic1 -- sh -c 'kill -9 $$' || echo "exit $?"
 emuctl stop; wait $fabric`, "ping data", "exit 137")
 }
