@@ -161,7 +161,7 @@ func (s *soak) disruptRun(p *plan.Plan, want *result.Result) {
 	if s.check(s.c.Pace(within(s.t, patience), pace)); mode != "stepped" {
 		s.check(s.c.Resume(within(s.t, patience)))
 	}
-	// After two minutes the disruptions stop. Commands fail once it has
+	// After two minutes the disruptions stop. Commands fail once the run has
 	// ended, and checkResult notices any other failure.
 	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(s.randomTime(1500 * time.Millisecond)) {
 		if mode == "stepped" {
@@ -235,6 +235,8 @@ func (s *soak) disruptOnce() {
 
 func (s *soak) pickOne(names []string) string { return names[s.r.IntN(len(names))] }
 
+// randomTime draws the length of an outage or the delay before one. The soak sleeps
+// that long so that failures hit varying phases of the protocol.
 func (s *soak) randomTime(limit time.Duration) time.Duration {
 	return time.Duration(s.r.Int64N(int64(limit)))
 }
