@@ -88,3 +88,11 @@ func (d *Division) IslandOf(slot int32) int {
 
 // IsApartAt reports whether there are several islands at time t.
 func (d *Division) IsApartAt(t clock.Time) bool { return len(d.Islands) > 1 && t < d.JoinAt }
+
+// CountIslands returns the number of islands at time t, which is at least 1.
+func (d *Division) CountIslands(t clock.Time) int {
+	if d.IsApartAt(t) {
+		return len(d.Islands)
+	}
+	return 1
+}

@@ -153,10 +153,7 @@ func engineResult(run *ledger.Run) actors.Result {
 func sumCosts(run *ledger.Run) (result.Engine, Cost) {
 	e := result.Engine{Processes: len(run.Slots), Generations: 1 + run.Moves}
 	e.CPUS, e.PeakRSSBytes = sumUsage(run.Slots)
-	c := Cost{Moves: run.Moves, Islands: 1}
-	if run.Division.IsApartAt(0) {
-		c.Islands = len(run.Division.Islands)
-	}
+	c := Cost{Moves: run.Moves, Islands: run.Division.CountIslands(0)}
 	bytes := uint64(0)
 	for i := range run.Slots {
 		d := run.Slots[i].Done

@@ -100,10 +100,7 @@ func (r *Report) compareSchedules(schedules []*schedule) {
 	network.frame += frameBytes * 8 / linkRate / 2 // full duplex
 	for _, s := range schedules {
 		step, _ := s.stepAt(0)
-		c := Choice{Processes: s.processes, Cut: s.Cables, Islands: 1, StepNS: result.NS(step), Steps: s.steps}
-		if s.IsApartAt(0) {
-			c.Islands = len(s.Islands)
-		}
+		c := Choice{Processes: s.processes, Cut: s.Cables, Islands: s.CountIslands(0), StepNS: result.NS(step), Steps: s.steps}
 		if s.processes <= r.Cores {
 			c.WallS = r.forecastRun(s, sharedMemory).wallTime(0)
 			c.Gain = r.CPUS / c.WallS
