@@ -144,10 +144,8 @@ func (n *Node) validateCommand(e *ledger.Entry) error {
 		if e.Spec.Restore != "" {
 			return nil
 		}
-		// The model caches plans by ID, and this one may belong to another run.
-		var taken bool
-		if n.replica.View(func(s *ledger.State) { taken = s.FindRun(e.Spec.ID) != nil }); taken {
-			return nil // the ledger refuses it
+		if !n.cfg.Ephemeral { // the processes of a local run read the files themselves
+			n.announceRun(e.Spec)
 		}
 		_, err := n.cfg.Model.Layout(e.Spec)
 		return err
@@ -184,6 +182,7 @@ func (n *Node) validateFaults(e *ledger.Entry) (err error) {
 type runRequest struct {
 	ID     string `json:"id"` // see ledger.State.SelectRun
 	Offset int    `json:"offset"`
+	Raw    bool   `json:"raw"` // see blob.Request
 }
 
 // onRun returns a piece of the JSON encoding of a run.
@@ -204,7 +203,7 @@ func (n *Node) onRun(user access.User, b []byte) (any, error) {
 	})
 	a := blob.PieceAt(out, q.Offset)
 	a.Sum = blob.Sum(out)
-	return a, err
+	return encodePiece(a, q.Raw), err
 }
 
 // Snapshot summarises a named snapshot.

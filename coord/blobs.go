@@ -92,13 +92,21 @@ func (n *Node) onBlob(_ access.User, b []byte) (any, error) {
 	}
 	if req.Offset > 0 {
 		if piece, err := n.blobs.LocalPiece(req); err == nil {
-			return piece, nil
+			return encodePiece(piece, req.Raw), nil
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	data, err := n.blobs.Get(ctx, req.Sum)
-	return blob.PieceAt(data, req.Offset), err
+	return encodePiece(blob.PieceAt(data, req.Offset), req.Raw), err
+}
+
+// encodePiece returns the response of a [readHandler] in the form that the client chose.
+func encodePiece(p blob.Piece, raw bool) any {
+	if raw {
+		return p.EncodeRaw()
+	}
+	return p
 }
 
 // onLedger stores the current state as a blob, for a backup, and returns its sum.

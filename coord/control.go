@@ -108,6 +108,7 @@ func (n *Node) subscribeControl() error {
 	}
 	sub(access.SubjectQuery, "", n.onQuery)
 	sub(natsserver.SubjectProblem, "", n.onServerProblem)
+	sub(subjectAnnounce, "", n.onAnnouncement)
 	sub(subjectBlob, "", n.onPeerBlob)
 	if err := errors.Join(errs...); err != nil {
 		return err

@@ -30,7 +30,7 @@ const catchUpTimeout = 500 * time.Millisecond
 // before coordinators serve stale reads. It is longer than an election.
 const leaderlessAfter = 3 * time.Second
 
-// readHandler returns the response to a request.
+// readHandler returns the response to a request: bytes, or a value to send as JSON.
 type readHandler func(user access.User, request []byte) (any, error)
 
 // serveRead serves a read-only request with h.
@@ -41,6 +41,10 @@ func (n *Node) serveRead(q micro.Request, h readHandler) {
 	v, err := h(access.FromSubject(q.Subject()), q.Data())
 	if err != nil {
 		_ = q.Error("400", err.Error(), nil, n.seqHeader())
+		return
+	}
+	if b, ok := v.([]byte); ok {
+		_ = q.Respond(b, n.seqHeader())
 		return
 	}
 	_ = q.RespondJSON(v, n.seqHeader())

@@ -13,7 +13,7 @@ type Model interface {
 	// Processes of the same version can continue each other's work.
 	Version() string
 	// Layout resolves a run. The same spec must give the same layout in every
-	// process of a version.
+	// process of a version. It caches its work for later calls and for Build.
 	Layout(spec *ledger.RunSpec) (*leader.Layout, error)
 	// Build builds the devices for which hosted returns true.
 	Build(spec *ledger.RunSpec, hosted func(dev int32) bool, workers int) (slot.Fabric, error)

@@ -103,6 +103,7 @@ type Node struct {
 
 	heartbeatDue  trigger
 	leaving       atomic.Bool
+	preparing     atomic.Bool  // see onAnnouncement
 	lastFeed      atomic.Int64 // when the last feed message arrived, in Unix ns
 	lastHeartbeat atomic.Int64 // when the last heartbeat was sent, in Unix ns
 }

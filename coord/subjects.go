@@ -6,6 +6,7 @@ const (
 	subjectHeartbeat  = "emu.member.heartbeat"  // to all coordinators
 	subjectCheckpoint = "emu.member.checkpoint" // checkpoint reports, to all coordinators
 	subjectBlob       = "emu.member.blob"       // request to all members: a piece of a blob
+	subjectAnnounce   = "emu.member.announce"   // to all members: a run that is being submitted
 	subjectName       = "emu.member.name."      // followed by a name: claims to that name
 	subjectFeed       = "emu.ledger.feed"       // committed entries, from the leader
 	subjectState      = "emu.ledger.state"      // request to any coordinator: a piece of the state

@@ -28,6 +28,9 @@ var (
 	rnicType = reflect.TypeFor[result.RNICCounters]()
 )
 
+// byIndex is any [result.ByIndex]. Expressions see it as a map.
+type byIndex interface{ FillMap() any }
+
 // newTypeProvider registers the struct type t and all types reachable from it.
 func newTypeProvider(base types.Provider, t reflect.Type) *typeProvider {
 	s := &typeProvider{Provider: base, fields: map[string]map[string]*cel.Type{}}
@@ -48,6 +51,9 @@ func (s *typeProvider) typeOf(t reflect.Type) *cel.Type {
 	case t.Kind() == reflect.Map:
 		return cel.MapType(cel.StringType, s.typeOf(t.Elem()))
 	case t.Kind() == reflect.Slice:
+		if b, ok := reflect.TypeAssert[byIndex](reflect.Zero(t)); ok {
+			return s.typeOf(reflect.TypeOf(b.FillMap()))
+		}
 		return cel.ListType(s.typeOf(t.Elem()))
 	case t.Kind() == reflect.String:
 		return cel.StringType
@@ -175,6 +181,9 @@ func toCELValue(v reflect.Value) any {
 	case reflect.Map:
 		return mapToCEL(v)
 	case reflect.Slice:
+		if b, ok := reflect.TypeAssert[byIndex](v); ok {
+			return mapToCEL(reflect.ValueOf(b.FillMap()))
+		}
 		out := make([]any, v.Len())
 		for i := range out {
 			out[i] = toCELValue(v.Index(i))
@@ -230,14 +239,6 @@ func mapToCEL(v reflect.Value) map[string]any {
 	out := make(map[string]any, v.Len())
 	for it := v.MapRange(); it.Next(); {
 		out[it.Key().String()] = toCELValue(it.Value())
-	}
-	switch elem := v.Type().Elem(); elem {
-	case reflect.TypeFor[*result.PFCCounters](), reflect.TypeFor[*result.PGCounters](), reflect.TypeFor[*result.QueueCounter](), reflect.TypeFor[*result.WatchCounter]():
-		for p := range 8 {
-			if k := fmt.Sprint(p); out[k] == nil {
-				out[k] = structToCEL(reflect.Zero(elem.Elem()))
-			}
-		}
 	}
 	return out
 }

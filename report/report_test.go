@@ -66,8 +66,8 @@ func small() ([]*result.Part, *result.Meta, result.End) {
 	p2.Balance = result.Balance{In: result.Count{Frames: 9, Bytes: 900}, Consumed: result.Count{Frames: 8, Bytes: 800}, Dropped: result.Count{Frames: 1, Bytes: 100}}
 	leaf := &result.Part{Device: "leaf1", FrameHops: 17, Switch: &result.SwitchCounters{
 		Ports: map[string]*result.PortCounters{
-			"1":  {Peer: "rnic1:1", TxFrames: 7, PFC: map[string]*result.PFCCounters{"3": {TxPause: 5, TxResume: 5, TxPauseNS: 1_234_500}}},
-			"2":  {Peer: "rnic2:1", TxFrames: 9, Queue: map[string]*result.QueueCounter{"3": {TxFrames: 9, Watermark: 40000, ECNMarked: 2}}},
+			"1":  {Peer: "rnic1:1", TxFrames: 7, PFC: result.ByIndex[result.PFCCounters]{{Index: 3, Counters: result.PFCCounters{TxPause: 5, TxResume: 5, TxPauseNS: 1_234_500}}}},
+			"2":  {Peer: "rnic2:1", TxFrames: 9, Queue: result.ByIndex[result.QueueCounter]{{Index: 3, Counters: result.QueueCounter{TxFrames: 9, Watermark: 40000, ECNMarked: 2}}}},
 			"10": {},
 		},
 		Pools: map[string]*result.PoolCounters{"slice0": {Watermark: 50000}},

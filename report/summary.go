@@ -225,9 +225,9 @@ func describePauses(r *result.Result) string {
 	var all []pause
 	for dev, s := range r.Switches {
 		for num, p := range s.Ports {
-			for prio, c := range p.PFC {
+			for prio, c := range p.PFC.All() {
 				if c.TxPause > 0 {
-					all = append(all, pause{c.TxPauseNS, fmt.Sprintf("%s:%s paused %s on priority %s for %s (%d XOFF)",
+					all = append(all, pause{c.TxPauseNS, fmt.Sprintf("%s:%s paused %s on priority %d for %s (%d XOFF)",
 						dev, num, cmp.Or(p.Peer, "its peer"), prio, result.Span(c.TxPauseNS), c.TxPause)})
 				}
 			}
@@ -260,7 +260,7 @@ func describeForgedPauses(r *result.Result) string {
 	var received uint64
 	for _, s := range r.Switches {
 		for _, p := range s.Ports {
-			for _, c := range p.PFC {
+			for _, c := range p.PFC.All() {
 				received += c.RxPause
 			}
 		}
@@ -299,11 +299,11 @@ func describeHotQueues(r *result.Result) string {
 	var top []hot
 	for dev, s := range r.Switches {
 		for num, p := range s.Ports {
-			for q, c := range p.Queue {
+			for q, c := range p.Queue.All() {
 				if c.Watermark <= 0 || len(top) == shown && c.Watermark < top[shown-1].mark {
 					continue
 				}
-				top = append(top, hot{c.Watermark, fmt.Sprintf("%s:%s queue %s (%s)", dev, num, q, result.Bytes(c.Watermark))})
+				top = append(top, hot{c.Watermark, fmt.Sprintf("%s:%s queue %d (%s)", dev, num, q, result.Bytes(c.Watermark))})
 				slices.SortFunc(top, func(a, b hot) int { return cmp.Or(cmp.Compare(b.mark, a.mark), cmp.Compare(a.text, b.text)) })
 				top = top[:min(len(top), shown)]
 			}

@@ -1,25 +1,51 @@
 package sim
 
 import (
+	"runtime"
+	"sync"
+
+	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/report/result"
 	"github.com/rocemu/rocemu/topology"
 	"github.com/rocemu/rocemu/topology/plan"
 )
 
 // Annotate adds the resolved fabric file of p to r, and its lint warnings as findings.
-func Annotate(r *result.Result, p *plan.Plan) { StartAnnotating(p)(r, p) }
+func Annotate(r *result.Result, p *plan.Plan) { annotateWith(r, p, topology.Lint(p)) }
 
-// StartAnnotating lints p in the background, for example while a cluster runs it.
-// The returned function completes [Annotate]. Its plan may have gained live faults
-// and programs, which do not affect the lints.
-func StartAnnotating(p *plan.Plan) func(r *result.Result, final *plan.Plan) {
-	warnings := make(chan []topology.Warning, 1)
-	go func() { warnings <- topology.Lint(p) }()
-	return func(r *result.Result, final *plan.Plan) {
-		r.Detail.Resolved = final.Resolved()
-		AddWarnings(r, <-warnings)
-	}
+func annotateWith(r *result.Result, p *plan.Plan, lints []topology.Warning) {
+	r.Detail.Resolved = p.Resolved()
+	AddWarnings(r, lints)
 }
+
+// An Analysis is the part of a result that depends only on the plan. A client computes
+// it while a cluster runs the plan. Live faults and programs do not affect it.
+type Analysis struct {
+	// Ideals waits for the [Ideal] of each flow, which [Finish] accepts.
+	Ideals func() []clock.Duration
+	lints  func() []topology.Warning
+}
+
+// StartAnalysis analyses p in the background.
+func StartAnalysis(p *plan.Plan) *Analysis {
+	a := &Analysis{
+		Ideals: sync.OnceValue(func() []clock.Duration { return completeIdeals(p, nil) }),
+		lints:  sync.OnceValue(func() []topology.Warning { return topology.Lint(p) }),
+	}
+	go a.Ideals()
+	go a.lints()
+	return a
+}
+
+// RecycleMemory waits for the analysis and collects its garbage, which is about as large
+// as the result. Decoding the result then needs no page faults.
+func (a *Analysis) RecycleMemory() {
+	a.lints()
+	runtime.GC()
+}
+
+// Annotate is like [Annotate]. The final plan may have gained live faults and programs.
+func (a *Analysis) Annotate(r *result.Result, final *plan.Plan) { annotateWith(r, final, a.lints()) }
 
 // AddWarnings adds warnings about the fabric file to the findings of r.
 func AddWarnings(r *result.Result, warnings []topology.Warning) {

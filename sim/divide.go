@@ -50,7 +50,7 @@ const (
 	minStretchWindows   = 16
 	maxStretchWindows   = 128 // each may cost an exchange within an island
 	maxStretchExchanges = 256 // steps of an island times its slots, in a live run
-	batchStretches      = 8   // factor for a batch run
+	batchStretches      = 16  // factor for a batch run
 )
 
 // chooseStretch returns the longest virtual time between two meetings.
@@ -121,6 +121,7 @@ func (w *routeWalk) joinDevices(a, b int32) { w.reach.Join(w.owner[a], w.owner[b
 // followFlows follows the routes between all ports at the two ends of each flow.
 func (w *routeWalk) followFlows() {
 	p := w.plan
+	p.RequireRoutes(nil)
 	w.seen = make([]address, len(p.Devices))
 	senders := make([][]uint32, len(p.RNICs)+1) // by receiver
 	for i := range p.Flows {
@@ -128,8 +129,12 @@ func (w *routeWalk) followFlows() {
 		senders[f.To] = append(senders[f.To], f.From)
 		senders[f.From] = append(senders[f.From], f.To)
 	}
+	addresses := uint8(1) // per RNIC
+	if p.Devices[0].AltRoute.Hosts != nil {
+		addresses = 2
+	}
 	for to := range uint32(len(senders)) {
-		for port := range uint8(2) {
+		for port := range addresses {
 			for _, from := range senders[to] {
 				ports := p.RNIC(from).Ports
 				for i := range ports {

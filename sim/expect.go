@@ -10,6 +10,9 @@ import (
 
 // Expectations compiles the plan's expect list.
 func Expectations(pl *plan.Plan) (*report.Expect, error) {
+	if len(pl.Expect) == 0 {
+		return report.CompileExpect(nil, report.Names{})
+	}
 	exprs := make([]report.Expectation, 0, len(pl.Expect))
 	for _, e := range pl.Expect {
 		exprs = append(exprs, report.Expectation{Expr: e.Expr, Pos: e.Pos})

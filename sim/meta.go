@@ -9,9 +9,21 @@ import (
 	"github.com/rocemu/rocemu/topology/plan"
 )
 
-// Meta extracts the information that [result.Merge] needs from a plan.
-func Meta(pl *plan.Plan) *result.Meta {
-	ideal := make([]clock.Duration, len(pl.Flows))
+// completeIdeals extends the [Ideal] times of the first flows to all flows. A flow
+// without one gets 0.
+func completeIdeals(pl *plan.Plan, known []clock.Duration) []clock.Duration {
+	ideals := make([]clock.Duration, len(pl.Flows))
+	for i := copy(ideals, known); i < len(ideals); i++ {
+		f := &pl.Flows[i]
+		if s := f.Recorded(); f.Transport == plan.RC && (s == nil || !s.Mixed) {
+			ideals[i] = Ideal(pl, f)
+		}
+	}
+	return ideals
+}
+
+// newMeta extracts the information that [result.Merge] needs from a plan.
+func newMeta(pl *plan.Plan, ideal []clock.Duration) *result.Meta {
 	m := &result.Meta{
 		Name: pl.Name, Seed: pl.Seed, Warmup: clock.Time(0).Add(pl.Run.Warmup), NumFlows: len(pl.Flows),
 		RNIC: func(k uint32) string { return pl.Devices[pl.RNICs[k-1]].Name },
@@ -22,9 +34,6 @@ func Meta(pl *plan.Plan) *result.Meta {
 	}
 	m.Flow = func(id int32) result.FlowMeta {
 		f := &pl.Flows[id]
-		if s := f.Recorded(); ideal[id] == 0 && f.Transport == plan.RC && (s == nil || !s.Mixed) {
-			ideal[id] = Ideal(pl, f)
-		}
 		var datagrams int64
 		if f.Transport == plan.UDP {
 			datagrams = datagram.LayoutOf(f).PerRequest()

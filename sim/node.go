@@ -10,6 +10,7 @@ import (
 // A builder creates the actors of one plan. All RNICs share one index.
 type builder struct {
 	plan     *plan.Plan
+	hosted   func(dev int32) bool // nil for all
 	index    *rnic.Index
 	timeline *topology.Timeline
 }
@@ -17,7 +18,7 @@ type builder struct {
 func (b *builder) buildNode(dev int32) Node {
 	if b.plan.Devices[dev].Kind == plan.RNIC {
 		if b.index == nil {
-			b.index = rnic.NewIndex(b.plan)
+			b.index = rnic.NewIndex(b.plan, b.hosted)
 			b.index.Timeline = b.timeline
 		}
 		return rnic.New(b.plan, dev, b.index)

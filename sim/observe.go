@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"slices"
 	"syscall"
 	"time"
 
@@ -115,38 +114,9 @@ func (f *Fabric) TakeRecords(dst []record.Record) []record.Record {
 			dst = n.TakeRecords(dst)
 		}
 	}
-	made := len(dst)
 	dst = f.deadlocks.Records(dst)
-	f.sortRecords(dst[from:], len(dst) == made)
+	f.sorter.Sort(dst[from:])
 	return dst
-}
-
-// sortRecords orders records by time, device and sequence number. If numbered
-// is set, recs is already ordered by device and sequence number, so the fast
-// path sorts keys that pack time and index. Deadlock records have no sequence
-// number and need the full comparison.
-func (f *Fabric) sortRecords(recs []record.Record, numbered bool) {
-	const bits = 20
-	if len(recs) < 2 {
-		return
-	}
-	first, last := recs[0].At, recs[0].At
-	for i := range recs {
-		first, last = min(first, recs[i].At), max(last, recs[i].At)
-	}
-	if !numbered || len(recs) >= 1<<bits || last-first >= 1<<(63-bits) {
-		slices.SortFunc(recs, record.Compare)
-		return
-	}
-	f.keys = f.keys[:0]
-	for i := range recs {
-		f.keys = append(f.keys, uint64(recs[i].At-first)<<bits|uint64(i))
-	}
-	slices.Sort(f.keys)
-	f.unsorted = append(f.unsorted[:0], recs...)
-	for n, k := range f.keys {
-		recs[n] = f.unsorted[k&(1<<bits-1)]
-	}
 }
 
 // cost measures the wall time, CPU time and memory of a run.

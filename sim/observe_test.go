@@ -1,43 +1,13 @@
 package sim
 
 import (
-	"cmp"
 	"context"
-	"math/rand/v2"
-	"slices"
 	"testing"
 
-	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/nodes/record"
 	"github.com/rocemu/rocemu/report/result"
 	"github.com/rocemu/rocemu/topology"
 )
-
-// Both sort paths order records by time, device and sequence number.
-func TestSortRecords(t *testing.T) {
-	rnd := rand.New(rand.NewPCG(1, 2))
-	for _, span := range []int64{3, 1 << 40, 1 << 60} {
-		for n := range 40 {
-			var recs []record.Record
-			for dev := range int32(5) {
-				for seq := range uint32(rnd.IntN(n + 1)) {
-					recs = append(recs, record.Record{At: clock.Time(rnd.Int64N(span)), Dev: dev, Seq: seq + 1})
-				}
-			}
-			want := slices.Clone(recs)
-			slices.SortFunc(want, func(a, b record.Record) int {
-				return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Dev, b.Dev), cmp.Compare(a.Seq, b.Seq))
-			})
-			for _, numbered := range []bool{true, false} {
-				got := slices.Clone(recs)
-				new(Fabric).sortRecords(got, numbered)
-				if !slices.Equal(got, want) {
-					t.Fatalf("%d records within %d ps, numbered %v", len(recs), span, numbered)
-				}
-			}
-		}
-	}
-}
 
 // A run without a record consumer discards its records and does not report them
 // as lost.

@@ -88,7 +88,7 @@ func NextLeg(pl *plan.Plan, port *plan.Port, p Probe) (Leg, error) {
 	f := p.buildFrame(pl)
 	d := &pl.Devices[port.Peer]
 	s := Leg{Dev: port.Peer, In: port.PeerPort}
-	if d.Route.Hosts == nil {
+	if pl.RequireRoutes(nil); d.Route.Hosts == nil {
 		return s, fmt.Errorf("%s is an RNIC and forwards nothing", d.Name)
 	}
 	g := d.RouteTo(p.To, p.Ports.Dst)

@@ -91,7 +91,7 @@ func TestWalkMatchesRun(t *testing.T) {
 		for _, s := range stops[1:] {
 			d := &plan.Devices[s.Dev]
 			port := res.Switches[d.Name].Ports[fmt.Sprint(s.Out)]
-			if port.TxFrames == 0 || port.Queue[fmt.Sprint(s.Queue)] == nil {
+			if port.TxFrames == 0 || port.Queue.At(int(s.Queue)) == nil {
 				t.Errorf("%s: nothing left %s:%d by queue %d", hash, d.Name, s.Out, s.Queue)
 			}
 			if l := loads[s.Dev][s.Out-1]; l.Flows != 1 || l.Bytes != 100 {

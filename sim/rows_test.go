@@ -14,13 +14,13 @@ workload:
 `
 	r := run(t, parse(t, text), 1)
 	idle := r.Switches["leaf1"].Ports["3"]
-	if idle.PFC["3"] == nil || idle.PG["3"] == nil || idle.Queue["3"] == nil {
+	if idle.PFC.At(3) == nil || idle.PG.At(3) == nil || idle.Queue.At(3) == nil {
 		t.Errorf("the idle port's lossless class is missing: %v %v %v", idle.PFC, idle.PG, idle.Queue)
 	}
-	if idle.Queue["0"] != nil || idle.PFC["0"] != nil {
+	if idle.Queue.At(0) != nil || idle.PFC.At(0) != nil {
 		t.Errorf("classes that nothing used: %v %v", idle.Queue, idle.PFC)
 	}
-	if p := r.Switches["leaf1"].Ports["2"]; p.Queue["0"] == nil || p.PFC["0"] == nil || p.Queue["0"].TxFrames != 1 {
+	if p := r.Switches["leaf1"].Ports["2"]; p.Queue.At(0) == nil || p.PFC.At(0) == nil || p.Queue.At(0).TxFrames != 1 {
 		t.Errorf("the class in use is missing: %v %v", p.Queue, p.PFC)
 	}
 }

@@ -112,9 +112,8 @@ type Fabric struct {
 	portTaps      []*PortTap    // modified only between windows
 	start         time.Time
 	records       []record.Record
-	recordsWanted bool            // TakeRecords has been called
-	keys          []uint64        // scratch space for sortRecords
-	unsorted      []record.Record // scratch space for sortRecords
+	recordsWanted bool // TakeRecords has been called
+	sorter        record.Sorter
 	deadlocks     *Deadlocks
 	waits         *fabric.WaitTracker
 	history       history
@@ -140,10 +139,11 @@ func Build(pl *plan.Plan, hosted func(dev int32) bool, workers int) (*Fabric, er
 	if n := runningBytes(pl, hosted); n >= mem.MinReserve {
 		mem.Reserve(n + spareHeap)
 	}
+	pl.RequireRoutes(hosted)
 	acts := make([]actors.Actor, len(pl.Devices))
 	f.settings = topology.NewTimeline(pl)
 	f.settings.Live = true // the loader has already validated the planned changes
-	b := builder{plan: pl, timeline: f.settings}
+	b := builder{plan: pl, hosted: hosted, timeline: f.settings}
 	for i := range pl.Devices {
 		d := &pl.Devices[i]
 		cfg.Names[i] = d.Name
@@ -291,14 +291,14 @@ func Run(ctx context.Context, pl *plan.Plan, o Options) (*result.Result, error) 
 // Finish builds the result of a single-process run.
 func (f *Fabric) Finish(res actors.Result, parts []*result.Part, eng result.Engine) *result.Result {
 	f.checkDeadlocks(res.At)
-	return Finish(f.Plan, res, parts, f.deadlocks, eng)
+	return Finish(f.Plan, res, parts, f.deadlocks, eng, nil)
 }
 
 // Finish builds a result from the parts of all devices and the detected
-// deadlocks.
-func Finish(pl *plan.Plan, res actors.Result, parts []*result.Part, dead *Deadlocks, eng result.Engine) *result.Result {
+// deadlocks. ideals is nil or comes from an [Analysis].
+func Finish(pl *plan.Plan, res actors.Result, parts []*result.Part, dead *Deadlocks, eng result.Engine, ideals []clock.Duration) *result.Result {
 	dead.addToParts(parts)
-	r := result.Merge(parts, Meta(pl), verdictOf(pl, res), eng, Digest(pl, parts))
+	r := result.Merge(parts, newMeta(pl, completeIdeals(pl, ideals)), verdictOf(pl, res), eng, Digest(pl, parts))
 	Jobs(pl).Measure(r, parts)
 	addVictimFindings(pl, r)
 	addDeadQPFindings(pl, r)

@@ -59,7 +59,7 @@ workload:
 		drops   bool
 	}{{"dctcp", false}, {"cubic", true}} {
 		r := run(t, parse(t, fmt.Sprintf(text, c.control)), 1)
-		q := r.Switches["leaf1"].Ports["5"].Queue["0"]
+		q := r.Switches["leaf1"].Ports["5"].Queue.At(0)
 		if got := r.Totals.DroppedFrames > 0; got != c.drops {
 			t.Errorf("%s: %d frames dropped", c.control, r.Totals.DroppedFrames)
 		}

@@ -64,38 +64,36 @@ func (s *switchNode) Fill(p *result.Part, end clock.Time) {
 // saw no traffic.
 func (s *switchNode) portCounters(pp *plan.Port, c *fabric.PortCount, end clock.Time) *result.PortCounters {
 	out := &result.PortCounters{
-		Peer:     fmt.Sprintf("%s:%d", s.plan.Devices[pp.Peer].Name, pp.PeerPort),
+		Peer:     s.plan.PortName(pp.Peer, pp.PeerPort),
 		RxFrames: c.Rx.Frames, TxFrames: c.Tx.Frames, RxBytes: c.Rx.Bytes, TxBytes: c.Tx.Bytes, CRC: c.CRC, InDrops: c.InDrops, RxPause: c.Pause,
-		PFC: map[string]*result.PFCCounters{}, Watchdog: map[string]*result.WatchCounter{},
-		PG: map[string]*result.PGCounters{}, Queue: map[string]*result.QueueCounter{},
 	}
 	lossless := losslessQueues(pp)
 	for n := range 8 {
-		key, index := strconv.Itoa(n), mmu.Index(pp.Num-1, n)
+		index := mmu.Index(pp.Num-1, n)
 		f, q := &c.PFC[n], &c.Queue[n]
 		if pp.PFC.Lossless[n] || f.RxPause+f.RxResume+f.Ignored > 0 || q.Tx+q.Drops > 0 {
 			rx, tx := s.PauseTimes(pp.Num, n, end)
-			out.PFC[key] = &result.PFCCounters{
+			out.PFC.Append(n, result.PFCCounters{
 				RxPause: f.RxPause, RxResume: f.RxResume, TxPause: f.TxPause, TxResume: f.TxResume,
 				RxPauseNS: result.NS(rx), TxPauseNS: result.NS(tx), Ignored: f.Ignored,
-			}
+			})
 		}
 		if w := s.WatchdogOf(pp.Num, n); w != nil {
-			out.Watchdog[key] = &result.WatchCounter{Detected: w.Detected, Restored: w.Restored, TxDropped: w.TxDropped, RxDropped: w.RxDropped}
+			out.Watchdog.Append(n, result.WatchCounter{Detected: w.Detected, Restored: w.Restored, TxDropped: w.TxDropped, RxDropped: w.RxDropped})
 		}
 		sh, hd := s.Memory().PGWatermarks(index)
 		if pp.PFC.Lossless[n] || sh+hd > 0 || c.PG[n].Drops > 0 {
-			g := &result.PGCounters{Occupancy: s.Memory().PGBytes(index), SharedWatermark: sh, HeadroomWatermark: hd, XOFFCount: c.PG[n].XOFF, Drops: c.PG[n].Drops}
+			g := result.PGCounters{Occupancy: s.Memory().PGBytes(index), SharedWatermark: sh, HeadroomWatermark: hd, XOFFCount: c.PG[n].XOFF, Drops: c.PG[n].Drops}
 			if c.PG[n].FirstXOFF != clock.Never {
 				g.FirstXOFFNS = result.NS(c.PG[n].FirstXOFF)
 			}
-			out.PG[key] = g
+			out.PG.Append(n, g)
 		}
 		if lossless[n] || q.Tx+q.Drops > 0 || s.Memory().QueueWatermark(index) > 0 {
-			out.Queue[key] = &result.QueueCounter{
+			out.Queue.Append(n, result.QueueCounter{
 				TxFrames: q.Tx, Drops: q.Drops, Watermark: s.Memory().QueueWatermark(index),
 				Occupancy: int64(s.Memory().QueueCells(index)) * s.dev.Switch.Cell, ECNMarked: q.Marked,
-			}
+			})
 		}
 	}
 	return out

@@ -157,13 +157,13 @@ func (m *Metrics) measureBuffers(res *result.Result) {
 			if len(p.PFC) > 0 {
 				ends++
 			}
-			for _, c := range p.PFC {
+			for _, c := range p.PFC.All() {
 				paused += c.RxPauseNS
 			}
-			for _, g := range p.PG {
+			for _, g := range p.PG.All() {
 				m.Headroom = max(m.Headroom, g.HeadroomWatermark)
 			}
-			for _, q := range p.Queue {
+			for _, q := range p.Queue.All() {
 				m.Queue = max(m.Queue, q.Watermark)
 			}
 		}
@@ -195,7 +195,7 @@ func (m *Metrics) measureMemory(pl *plan.Plan, res *result.Result) {
 					continue
 				}
 				left := d.Ports[p].Headroom[prio] * d.Switch.Cell
-				if g := port.PG[strconv.Itoa(int(d.Ports[p].QoS.TCToPG[prio]))]; g != nil {
+				if g := port.PG.At(int(d.Ports[p].QoS.TCToPG[prio])); g != nil {
 					left -= g.HeadroomWatermark
 				}
 				if first || left < m.Margin {

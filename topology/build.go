@@ -33,6 +33,7 @@ type resolver struct {
 	deviceIDs   map[string]int32 // by name
 	deviceNodes []*node          // by device ID; nil for a generated device
 	readFile    ReadFile         // nil if other files must not be read
+	deferRoutes bool
 
 	cablePaths []string // by cable: the --set path of its settings
 }
@@ -333,13 +334,16 @@ func (r *resolver) explicitLink(c, links *node, a, b int32, field string) *linkS
 // checkPorts sorts the ports of each device and checks that they are numbered
 // 1..n without gaps.
 func (r *resolver) checkPorts() {
+	hasExplicitCables := r.root.path("topology", "cables") != nil
 	for i := range r.plan.Devices {
 		d := &r.plan.Devices[i]
 		at := r.deviceNodes[i]
 		if at == nil {
 			at = r.root.child("topology")
 		}
-		slices.SortFunc(d.Ports, func(x, y plan.Port) int { return x.Num - y.Num })
+		if hasExplicitCables {
+			slices.SortFunc(d.Ports, func(x, y plan.Port) int { return x.Num - y.Num })
+		}
 		for j := range d.Ports {
 			if d.Ports[j].Num != j+1 {
 				r.addError(at, "topology.cables", d.Name, fmt.Sprintf("ports must be numbered 1..n without gaps; port %d of %s has no cable", j+1, d.Name), "")

@@ -38,7 +38,11 @@ func (c *checker) checkValue(n *node, s *spec, field string) {
 			c.addError(n, field, "", "has no value; must be "+s.describe(), "")
 		}
 	case n.kind == scalarNode && s.orScalar != nil:
-		c.checkValue(n, s.orScalar.orWords(s.words...), field)
+		scalar := s.orScalar
+		if len(s.words) > 0 {
+			scalar = scalar.orWords(s.words...)
+		}
+		c.checkValue(n, scalar, field)
 	case n.kind == listNode && s.orList != nil:
 		c.checkValue(n, s.orList, field)
 	case s.kind == kindMap:

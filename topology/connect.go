@@ -30,9 +30,9 @@ func (w *workloadBuilder) checkConnect(l *workloadLine, a, b *plan.Device) {
 		l.reportedCM = true
 		w.resolver.addError(l.node, l.field, value, "connection refused: "+fmt.Sprintf(format, args...), "")
 	}
-	words := map[bool]string{true: "cm", false: "preset"}
 	switch {
 	case x.ConnectCM != y.ConnectCM:
+		words := map[bool]string{true: "cm", false: "preset"}
 		on, off := a.Name, b.Name
 		if y.ConnectCM {
 			on, off = off, on

@@ -2,7 +2,6 @@ package topology
 
 import (
 	"bytes"
-	"regexp"
 	"strconv"
 	"strings"
 )
@@ -70,14 +69,25 @@ func (r *resolver) renderLayers(out, from *node, roles []string, expand func(*no
 	return out
 }
 
-var plainScalar = regexp.MustCompile(`^[A-Za-z0-9_/.][A-Za-z0-9_./+%-]*$`)
+// isPlainScalar reports whether s has only characters that mean nothing to YAML.
+func isPlainScalar(s string) bool {
+	for i, c := range []byte(s) {
+		switch {
+		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '_', c == '/', c == '.':
+		case i > 0 && (c == '+' || c == '%' || c == '-'):
+		default:
+			return false
+		}
+	}
+	return true
+}
 
 // quoteScalar quotes a scalar if YAML would not read it back as the same text.
 func quoteScalar(s string) string {
 	switch s {
 	case "null", "Null", "NULL", "~", "":
 	default:
-		if plainScalar.MatchString(s) {
+		if isPlainScalar(s) {
 			return s
 		}
 	}

@@ -22,6 +22,8 @@ type LoadOptions struct {
 	Seed  *uint64  // overrides the file's seed
 	// RegularOnly refuses pipes and devices, whose content only one reader gets.
 	RegularOnly bool
+	// DeferRoutes leaves the routes to [plan.Plan.RequireRoutes].
+	DeferRoutes bool
 }
 
 // Source is the text of one fabric file.
@@ -47,7 +49,8 @@ func Load(opts LoadOptions) (*plan.Plan, []Warning, error) {
 		}
 		srcs = append(srcs, Source{name, text})
 	}
-	return Resolve(srcs, opts.Sets, opts.Seed, opts.readRelative)
+	r := resolver{readFile: opts.readRelative, deferRoutes: opts.DeferRoutes}
+	return r.resolveSources(srcs, opts.Sets, opts.Seed)
 }
 
 // checkKind enforces RegularOnly.
@@ -95,7 +98,17 @@ func ParseBytes(name string, text []byte, sets ...string) (*plan.Plan, []Warning
 // arguments and of the files that read returns. If read is nil, references to
 // other files are errors.
 func Resolve(srcs []Source, sets []string, seed *uint64, read ReadFile) (*plan.Plan, []Warning, error) {
-	r := &resolver{readFile: read, plan: &plan.Plan{}}
+	return (&resolver{readFile: read}).resolveSources(srcs, sets, seed)
+}
+
+// ResolveUnrouted is like [Resolve] for self-contained files, but leaves the routes to
+// [plan.Plan.RequireRoutes].
+func ResolveUnrouted(srcs []Source, sets []string, seed *uint64) (*plan.Plan, []Warning, error) {
+	return (&resolver{deferRoutes: true}).resolveSources(srcs, sets, seed)
+}
+
+func (r *resolver) resolveSources(srcs []Source, sets []string, seed *uint64) (*plan.Plan, []Warning, error) {
+	r.plan = &plan.Plan{}
 	r.root = &node{kind: mapNode, file: "fabric", line: 1, col: 1}
 	fatal := false
 	for i, s := range srcs {

@@ -24,7 +24,7 @@ func (w *workloadBuilder) patternMembers(l *workloadLine) []uint32 {
 		}
 		return nil
 	}
-	seen := make(map[uint32]bool, len(m))
+	seen := make([]bool, len(w.resolver.plan.RNICs)+1)
 	for _, k := range m {
 		if seen[k] {
 			w.resolver.addError(orNode(l.node.child("from"), l.node), l.field+".from", w.resolver.plan.RNIC(k).Name, "is listed twice", "")

@@ -2,7 +2,10 @@ package topology
 
 import (
 	"fmt"
+	"math"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/rocemu/rocemu/nodes/leaf"
 	"github.com/rocemu/rocemu/topology/plan"
@@ -12,18 +15,25 @@ import (
 // RNICs on a switch share the paths to that switch. Switches with the same
 // neighbours, such as the leaves of a POD, also share one breadth-first search.
 type router struct {
-	plan *plan.Plan
+	plan   *plan.Plan
+	routed []int32 // the switches whose tables it fills
 
 	// Indexed by the device IDs of the fabric switches, which come first in a plan.
 	tables   [2][]*plan.RouteTable // by the index of the RNICs' port, then by switch
 	trunks   [][]trunk
-	distance []int32            // hops to the current switch; -1 if unreachable
-	group    []map[string]int16 // group number by encoded port list
+	distance []int32       // hops to the current switch; -1 if unreachable
+	groups   []*groupIndex // nil unless the switch is in routed
 
 	isolated map[*plan.HostRoute]bool // hosts with a subnet of their own
 	queue    []int32
 	key      []byte
 	ports    []uint16
+}
+
+// A groupIndex finds the number of a switch's route group.
+type groupIndex struct {
+	single  []int16          // by port number - 1
+	several map[string]int16 // by encoded port list
 }
 
 // A trunk is a port that leads to another switch.
@@ -32,30 +42,61 @@ type trunk struct {
 	port uint16
 }
 
+// buildRoutes computes the routes, or leaves them to [plan.Plan.RequireRoutes]. Static
+// routes cannot wait, because they may be invalid.
 func (r *resolver) buildRoutes() {
-	rt := &router{plan: r.plan, isolated: map[*plan.HostRoute]bool{}}
-	twoPorts := slices.ContainsFunc(r.plan.RNICs, func(id int32) bool { return len(r.plan.Devices[id].FabricPorts()) > 1 })
-	for i := 0; i < len(r.plan.Devices) && r.plan.Devices[i].IsFabricSwitch(); i++ {
-		d := &r.plan.Devices[i]
+	routeCrossbars(r.plan)
+	if r.deferRoutes && r.root.path("topology", "routes") == nil {
+		r.plan.Router = (&lazyRouter{plan: r.plan}).addRoutes
+		return
+	}
+	r.applyStaticRoutes(routeSwitches(r.plan, nil))
+}
+
+// A lazyRouter implements [plan.Plan.RequireRoutes].
+type lazyRouter struct {
+	plan     *plan.Plan
+	mu       sync.Mutex
+	complete atomic.Bool
+}
+
+func (l *lazyRouter) addRoutes(wanted func(int32) bool) {
+	if l.complete.Load() {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if routeSwitches(l.plan, wanted); wanted == nil {
+		l.complete.Store(true)
+	}
+}
+
+// routeSwitches computes the shortest routes of the wanted switches that have none yet.
+// It writes to no other switch. A nil function wants all.
+func routeSwitches(p *plan.Plan, wanted func(int32) bool) *router {
+	rt := &router{plan: p, isolated: map[*plan.HostRoute]bool{}}
+	for i := 0; i < len(p.Devices) && p.Devices[i].IsFabricSwitch(); i++ {
+		d := &p.Devices[i]
 		var trunks []trunk
 		for j := range d.Ports {
-			if port := &d.Ports[j]; r.plan.Devices[port.Peer].Kind != plan.RNIC {
+			if port := &d.Ports[j]; len(p.RNICs) == 0 || port.Peer < p.RNICs[0] {
 				trunks = append(trunks, trunk{port.Peer, uint16(port.Num)})
 			}
 		}
-		rt.trunks, rt.group = append(rt.trunks, trunks), append(rt.group, map[string]int16{})
-		rt.tables[0] = append(rt.tables[0], &d.Route)
-		if twoPorts {
-			rt.tables[1] = append(rt.tables[1], &d.AltRoute)
+		var groups *groupIndex
+		if d.Route.Subnets == nil && (wanted == nil || wanted(d.ID)) {
+			groups = &groupIndex{single: slices.Repeat([]int16{plan.NoRoute}, len(d.Ports)), several: map[string]int16{}}
+			rt.routed = append(rt.routed, d.ID)
 		}
+		rt.trunks, rt.groups = append(rt.trunks, trunks), append(rt.groups, groups)
+		rt.tables[0], rt.tables[1] = append(rt.tables[0], &d.Route), append(rt.tables[1], &d.AltRoute)
 	}
 	rt.distance = make([]int32, len(rt.trunks))
 	rt.fillTables(0)
-	if twoPorts {
+	if slices.ContainsFunc(p.RNICs, func(id int32) bool { return len(p.Devices[id].FabricPorts()) > 1 }) {
 		rt.fillTables(1)
 	}
-	routeCrossbars(r.plan)
-	r.applyStaticRoutes(rt)
+	return rt
 }
 
 // fillTables computes the routes to the port of every RNIC that has the given index.
@@ -72,7 +113,8 @@ func (rt *router) fillTables(port int) {
 	}
 	slices.Sort(gateways)
 	hosts := make([]plan.HostRoute, len(rt.plan.RNICs))
-	for _, t := range rt.tables[port] {
+	for _, w := range rt.routed {
+		t := rt.tables[port][w]
 		t.Hosts, t.Subnets = hosts, append(make([]int16, 0, 1+len(gateways)), plan.NoRoute)
 	}
 	routes := make([]int16, len(rt.trunks)) // of each switch to the current gateway
@@ -81,11 +123,12 @@ func (rt *router) fillTables(port int) {
 			rt.redirectRoutes(routes, gateways[i-1], s)
 		} else {
 			rt.computeDistances(s)
-			for w := range routes {
-				routes[w] = rt.shortestRoute(int32(w))
+			for _, w := range rt.routed {
+				routes[w] = rt.shortestRoute(w)
 			}
 		}
-		for w, t := range rt.tables[port] {
+		for _, w := range rt.routed {
+			t := rt.tables[port][w]
 			t.Subnets = append(t.Subnets, routes[w])
 		}
 		for _, k := range members[s] {
@@ -166,23 +209,42 @@ func (rt *router) overrideRoutes(at, to int32, group int16) {
 }
 
 // groupOf returns the number of switch w's group that consists of rt.ports,
-// creating it if necessary. It returns -1 if the group table is full.
+// creating it if necessary. It returns NoRoute if w is not being routed, or if its
+// group table is full.
 func (rt *router) groupOf(w int32) int16 {
+	index := rt.groups[w]
+	if index == nil {
+		return plan.NoRoute
+	}
+	if len(rt.ports) == 1 {
+		g := &index.single[rt.ports[0]-1]
+		if *g == plan.NoRoute {
+			*g = rt.addGroup(w)
+		}
+		return *g
+	}
 	rt.key = rt.key[:0]
 	for _, p := range rt.ports {
 		rt.key = append(rt.key, byte(p), byte(p>>8))
 	}
-	if g, ok := rt.group[w][string(rt.key)]; ok {
-		return g
+	g, ok := index.several[string(rt.key)]
+	if !ok {
+		g = rt.addGroup(w)
+		index.several[string(rt.key)] = g
 	}
-	d := &rt.plan.Devices[w]
-	if len(d.Groups) >= 1<<15-1 {
-		return -1
-	}
-	g := int16(len(d.Groups))
-	d.Groups = append(d.Groups, slices.Clone(rt.ports))
-	rt.group[w][string(rt.key)] = g
 	return g
+}
+
+func (rt *router) addGroup(w int32) int16 {
+	d := &rt.plan.Devices[w]
+	if len(d.Groups) >= math.MaxInt16 {
+		return plan.NoRoute
+	}
+	if d.Groups == nil {
+		d.Groups = make([][]uint16, 0, len(d.Ports))
+	}
+	d.Groups = append(d.Groups, slices.Clone(rt.ports))
+	return int16(len(d.Groups) - 1)
 }
 
 // applyStaticRoutes overrides computed routes with those in topology.routes.

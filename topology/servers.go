@@ -92,6 +92,9 @@ pfc: {priorities: []}
 // number is their subnet. The tables differ only in the position of their one
 // entry, so they are overlapping slices of one array.
 func routeCrossbars(p *plan.Plan) {
+	if len(p.Servers) == 0 {
+		return
+	}
 	hosts, servers := make([]plan.HostRoute, len(p.RNICs)), len(p.Servers)
 	subnets := slices.Repeat([]int16{plan.NoRoute}, 2*servers+1)
 	subnets[servers] = plan.Attached

@@ -56,3 +56,5 @@ func (r *resolver) decodeTCP(n *node) plan.TCPParams {
 	}
 	return t
 }
+
+var transportByName = map[string]plan.Transport{"udp": plan.UDP, "tcp": plan.TCP}

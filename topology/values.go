@@ -40,7 +40,11 @@ func (n *node) rateAt(key string) clock.Rate { return clock.Rate(n.quantityAt(ke
 func (n *node) sizeAt(key string) int64      { return n.quantityAt(key, sizes) }
 
 func (n *node) intAt(key string) int64 {
-	v, bad := parseInt(n.textAt(key))
+	text := n.textAt(key)
+	if text == "" { // saves formatting an error
+		return 0
+	}
+	v, bad := parseInt(text)
 	if bad != nil {
 		return 0
 	}

@@ -183,7 +183,7 @@ func (w *workloadBuilder) decodeLine(n *node, field, name string) *workloadLine 
 	if i := slices.Index(roce.Verbs.Names(), n.textAt("verb")); i >= 0 {
 		l.verb = roce.Verb(i)
 	}
-	l.transport = map[string]plan.Transport{"udp": plan.UDP, "tcp": plan.TCP}[n.textAt("transport")]
+	l.transport = transportByName[n.textAt("transport")]
 	if n.has("count") {
 		l.count = n.intAt("count")
 		if n.textAt("count") == "forever" {
@@ -206,7 +206,7 @@ func (w *workloadBuilder) decodeLine(n *node, field, name string) *workloadLine 
 	if l.verb >= roce.CmpSwap && !n.has("size") {
 		l.size = 8
 	}
-	l.packet, l.control = packetSize(n), n.textAt("congestion")
+	l.packet, l.control = packetSize(n, l.size), n.textAt("congestion")
 	if l.transport == plan.TCP && !n.has("packet") && !n.has("frame") {
 		l.packet = 0 // the sender's MTU decides
 	}
@@ -236,10 +236,10 @@ func decodeOpt(n *node) *plan.WorkOpt {
 // packetSize returns the payload of a datagram. By default a request that fits
 // a jumbo frame is one datagram, and a larger one is split for an MTU of 1500
 // bytes.
-func packetSize(n *node) int {
+func packetSize(n *node, size int64) int {
 	p := int64(1472)
-	if s := n.sizeAt("size"); s > p && s <= jumboFrame-udpOverhead && n.textAt("pattern") != "poisson" && !n.has("rows") {
-		p = s
+	if size > p && size <= jumboFrame-udpOverhead && n.textAt("pattern") != "poisson" && !n.has("rows") {
+		p = size
 	}
 	switch {
 	case n.has("packet"):
@@ -319,8 +319,8 @@ func (w *workloadBuilder) checkLine(l *workloadLine) bool {
 		need(len(l.from) > 0, "from", "missing: the RNIC that posts the requests")
 		need(len(l.to) > 0, "to", "missing: the RNIC that responds")
 	}
-	if _, ok := patternVerb[l.pattern]; l.transport == plan.RC && !ok {
-		need(l.node.has("verb"), "verb", "missing: one of "+strings.Join(roce.Verbs.Names(), ", "))
+	if _, ok := patternVerb[l.pattern]; l.transport == plan.RC && !ok && !l.node.has("verb") {
+		need(false, "verb", "missing: one of "+strings.Join(roce.Verbs.Names(), ", "))
 	}
 	if l.transport == plan.TCP && l.node.has("verb") || l.transport == plan.UDP && l.node.has("verb") {
 		w.reportConflict(l, "a verb needs transport rdma", "", "verb", "transport")

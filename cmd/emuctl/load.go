@@ -27,7 +27,8 @@ type loadedFabric struct {
 	plan     *plan.Plan
 	warnings []topology.Warning
 	expect   *report.Expect
-	drawn    []plan.Fault // added to plan.Faults by --chaos
+	drawn    []plan.Fault  // added to plan.Faults by --chaos
+	analysis *sim.Analysis // started by submit --wait
 
 	recordedDigest string // that an unchanged --replay must have
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocemu/rocemu/coord/emu"
+	"github.com/rocemu/rocemu/coord/launch"
 	"github.com/rocemu/rocemu/sim/sizing"
 	"github.com/rocemu/rocemu/topology"
 )
@@ -29,10 +30,11 @@ briefly to measure this machine. A run of up to six times --probe is followed to
 its end. The command fails if the run would not fit in --memory. For each job it
 forecasts the step time and the bus bandwidths.
 
-For 2 to 16 processes it shows the cables that the placement cuts, the islands that
+For 2, 4, 8 and 16 processes it shows the cables that the placement cuts, the islands that
 exchange no frames, the virtual time between exchanges, and the estimated gain on
 this machine and on several. It also says up to which latency and from which size a
-second machine pays. Only a single process can skip periods or fast-forward.`,
+second machine pays. To time an exchange, it starts two emud processes for a moment.
+Only a single process can skip periods or fast-forward.`,
 		example: "  emuctl plan examples/pod-3072.yaml\n  emuctl plan bench/w1.yaml --memory 1GiB --probe 0s",
 		flags:   &f,
 		run: func(ctx context.Context, args []string) error {
@@ -61,7 +63,7 @@ func (a *app) runPlan(ctx context.Context, files []string, f *planFlags) error {
 		return err
 	}
 	advice, err := sizing.Advise(ctx, l.plan, sizing.Options{
-		Budget: budget, Probe: probe, Latency: latency,
+		Budget: budget, Probe: probe, Latency: latency, TimeExchanges: launch.TimeExchanges,
 		Place: func(processes int) []int32 { return emu.PlaceEvenly(l.plan, processes) },
 	})
 	if err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,6 @@ import (
 	"github.com/rocemu/rocemu/sim"
 	"github.com/rocemu/rocemu/telemetry/observe"
 	"github.com/rocemu/rocemu/telemetry/split"
-	"github.com/rocemu/rocemu/topology/plan"
 )
 
 type resultFlags struct {
@@ -53,19 +53,23 @@ that terminal and in its --out directory.`,
 const localResultHint = "`emuctl run` prints the result on its own terminal and writes it to its --out directory"
 
 // fetchResult waits for a run to end, judges it and prints its result. submitted is its
-// plan, or nil. If export is set, it also sends telemetry to the fabric file's telemetry.otlp.
-func (a *app) fetchResult(ctx context.Context, c *client.Client, id string, submitted *plan.Plan, outPath string, requests, export bool) error {
+// fabric, or nil. If export is set, it also sends telemetry to the fabric file's telemetry.otlp.
+func (a *app) fetchResult(ctx context.Context, c *client.Client, id string, submitted *loadedFabric, outPath string, requests, export bool) error {
 	out, err := openOutput(outPath, requests)
 	if err != nil {
 		return err
 	}
-	run, err := remote.Open(ctx, c, id, submitted)
+	submitted = cmp.Or(submitted, &loadedFabric{})
+	run, err := remote.Open(ctx, c, id, submitted.plan)
 	if err != nil {
 		return err
 	}
 	p, err := run.Plan()
 	if err != nil {
 		return err
+	}
+	if submitted.analysis == nil {
+		submitted.analysis = sim.StartAnalysis(p)
 	}
 	options := observe.Options{Start: run.Start, Files: out != nil}
 	if export {
@@ -75,11 +79,12 @@ func (a *app) fetchResult(ctx context.Context, c *client.Client, id string, subm
 	if err != nil {
 		return err
 	}
-	outcome, err := run.Collect(ctx, remote.CollectOptions{Observer: observer, Splits: out != nil})
+	outcome, err := run.Collect(ctx, remote.CollectOptions{Observer: observer, Splits: out != nil, Analysis: submitted.analysis})
 	if err != nil {
 		return err
 	}
 	a.warnAboutSplits(outcome)
+	sim.AddWarnings(outcome.Result, submitted.warnings)
 	expect, err := sim.Expectations(outcome.Plan)
 	if err == nil {
 		err = judgeUntilInterrupted(ctx, expect, outcome.Result)

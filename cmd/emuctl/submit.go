@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocemu/rocemu/coord/client"
 	"github.com/rocemu/rocemu/coord/remote"
+	"github.com/rocemu/rocemu/sim"
 	"github.com/rocemu/rocemu/topology"
 )
 
@@ -20,7 +21,7 @@ type submitFlags struct {
 	Batch      bool   `flag:"batch" help:"grant virtual time far ahead, which hides leader changes but delays live faults by seconds"`
 	NoSeries   bool   `flag:"no-series" help:"record neither series.csv (unless the file has telemetry:) nor splits.jsonl, which can halve the time of a large run"`
 	Pause      bool   `flag:"pause" help:"start the run paused"`
-	Checkpoint string `flag:"checkpoint" help:"take a checkpoint every <DURATION> of wall time; 0s disables checkpoints (default 250ms to 10s, depending on their cost)"`
+	Checkpoint string `flag:"checkpoint" help:"take a checkpoint every <DURATION> of wall time; 0s disables checkpoints (default 250ms or more, depending on their cost)"`
 	IfIdle     bool   `flag:"if-idle" help:"do nothing if the current run is unfinished"`
 	Replace    bool   `flag:"replace" help:"cancel your unfinished runs, except one of the same fabric, and wait until the fabric runs"`
 	Wait       bool   `flag:"wait" help:"wait for the run to end and print the result"`
@@ -47,6 +48,9 @@ func (a *app) submitRun(ctx context.Context, files []string, f *submitFlags) err
 	if f.Out != "" && !f.Wait {
 		return errors.New("--out needs --wait; emuctl result --out DIR fetches the result later")
 	}
+	_, restoreGC := sim.TuneGC(1, 1)
+	defer restoreGC()
+	sim.DelayFirstGC(firstGCBytes)
 	l, err := loadFabric(files, f.Set, f.Seed)
 	if err != nil {
 		return err
@@ -62,7 +66,11 @@ func (a *app) submitRun(ctx context.Context, files []string, f *submitFlags) err
 			s.CheckpointMS = -1
 		}
 	}
-	id, known := "", l.plan
+	if f.Wait {
+		l.analysis = sim.StartAnalysis(l.plan)
+		go l.analysis.RecycleMemory()
+	}
+	id, known := "", l
 	err = a.onCluster(ctx, &f.clusterFlags, func(ctx context.Context, c *client.Client) error {
 		if f.IfIdle {
 			if st, err := c.Status(ctx); err != nil || st.Run != nil && !st.Run.Phase.Over() {
@@ -73,7 +81,6 @@ func (a *app) submitRun(ctx context.Context, files []string, f *submitFlags) err
 			}
 		}
 		if f.Replace {
-			known = nil // an earlier run may be kept
 			id, err = remote.Replace(ctx, c, s, func(old string) { a.printNotice("cancelled run %s", old) })
 			return err
 		}

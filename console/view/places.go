@@ -125,13 +125,13 @@ func (f *finder) findPausingSwitches() {
 	finding, longest, pausing := Finding{Symbol: "pause"}, result.NS(0), map[string]result.NS{}
 	for name, port := range f.switchPorts() {
 		device, _, _ := strings.Cut(name, ":")
-		for priority, pfc := range sortedEntries(port.PFC) {
+		for priority, pfc := range port.PFC.All() {
 			if pfc.TxPauseNS > 0 {
 				pausing[device] = max(pausing[device], pfc.TxPauseNS)
 			}
 			if pfc.TxPauseNS > longest {
 				longest, finding.Place = pfc.TxPauseNS, name
-				finding.Text = fmt.Sprintf("%s held %s paused on priority %s %s", name, port.Peer, priority, f.describeDuration(longest))
+				finding.Text = fmt.Sprintf("%s held %s paused on priority %d %s", name, port.Peer, priority, f.describeDuration(longest))
 			}
 		}
 	}
@@ -149,12 +149,12 @@ func (f *finder) describeDuration(d result.NS) string {
 func (f *finder) findDeepestQueue() {
 	finding, deepest := Finding{Symbol: "queue"}, int64(0)
 	for name, port := range f.switchPorts() {
-		for number, queue := range sortedEntries(port.Queue) {
+		for number, queue := range port.Queue.All() {
 			if queue.Watermark > deepest && queue.ECNMarked+queue.Drops > 0 {
 				peer, _, _ := strings.Cut(port.Peer, ":")
 				deepest, finding.Place = queue.Watermark, name
 				finding.Title = fmt.Sprintf("The queue to %s reached %s", peer, result.Bytes(deepest))
-				finding.Text = fmt.Sprintf("Queue %s of %s marked %s of %s with ECN", number, name, groupDigits(queue.ECNMarked), countOf(queue.TxFrames, "frame"))
+				finding.Text = fmt.Sprintf("Queue %d of %s marked %s of %s with ECN", number, name, groupDigits(queue.ECNMarked), countOf(queue.TxFrames, "frame"))
 			}
 		}
 	}

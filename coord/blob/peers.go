@@ -1,6 +1,7 @@
 package blob
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,8 @@ const PieceSize = 384 << 10
 type Request struct {
 	Sum    string `json:"sum"`
 	Offset int    `json:"offset"`
+	// Raw asks a coordinator for [Piece.EncodeRaw] instead of JSON. An older one ignores it.
+	Raw bool `json:"raw,omitempty"`
 }
 
 // Piece is one message of a transfer.
@@ -24,6 +27,24 @@ type Piece struct {
 	Data   []byte `json:"piece"`
 	// Sum identifies the content if that can change during the transfer.
 	Sum string `json:"sum,omitempty"`
+}
+
+// EncodeRaw returns the JSON of p without its data, followed by that data. It decodes
+// many times faster than base64 in JSON.
+func (p Piece) EncodeRaw() []byte {
+	data := p.Data
+	p.Data = nil
+	header, _ := json.Marshal(p) // it has only numbers and strings
+	return append(header, data...)
+}
+
+// DecodePiece decodes JSON or the result of [Piece.EncodeRaw], whose memory it then shares.
+func DecodePiece(b []byte) (p Piece, err error) {
+	d := json.NewDecoder(bytes.NewReader(b))
+	if err = d.Decode(&p); p.Data == nil {
+		p.Data = b[d.InputOffset():]
+	}
+	return p, err
 }
 
 // PieceAt returns the piece of b that starts at offset. It has no data if offset

@@ -341,8 +341,8 @@ func (c *Client) fetchPieces(ctx context.Context, verb string, requestAt func(of
 		if err != nil {
 			return nil, err
 		}
-		var a blob.Piece
-		if err := json.Unmarshal(b, &a); err != nil {
+		a, err := blob.DecodePiece(b)
+		if err != nil {
 			return nil, err
 		}
 		if a.Offset != len(out) || a.Total > 1<<31 || len(a.Data) == 0 && len(out) < a.Total {
@@ -362,7 +362,7 @@ func (c *Client) fetchPieces(ctx context.Context, verb string, requestAt func(of
 
 // Run returns a run from the ledger. An empty id selects the current run.
 func (c *Client) Run(ctx context.Context, id string) (*ledger.Run, error) {
-	b, err := c.fetchPieces(ctx, "run", func(off int) any { return map[string]any{"id": cmp.Or(id, c.run), "offset": off} })
+	b, err := c.fetchPieces(ctx, "run", func(off int) any { return map[string]any{"id": cmp.Or(id, c.run), "offset": off, "raw": true} })
 	if err != nil {
 		return nil, err
 	}
@@ -372,7 +372,7 @@ func (c *Client) Run(ctx context.Context, id string) (*ledger.Run, error) {
 
 // Blob fetches and verifies a blob.
 func (c *Client) Blob(ctx context.Context, sum string) ([]byte, error) {
-	b, err := c.fetchPieces(ctx, "blob", func(off int) any { return blob.Request{Sum: sum, Offset: off} })
+	b, err := c.fetchPieces(ctx, "blob", func(off int) any { return blob.Request{Sum: sum, Offset: off, Raw: true} })
 	if err != nil {
 		return nil, err
 	}
@@ -387,11 +387,11 @@ func (c *Client) Wait(ctx context.Context, id string, tick func(*coord.Status)) 
 
 // WaitOr is like Wait, but polls immediately when ended is closed.
 func (c *Client) WaitOr(ctx context.Context, id string, ended <-chan struct{}, tick func(*coord.Status)) (*ledger.Run, error) {
-	for {
+	for start := time.Now(); ; {
 		sctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		s, err := c.StatusOf(sctx, id)
 		cancel()
-		interval := 100 * time.Millisecond
+		interval := min(10*time.Millisecond+time.Since(start)/50, 100*time.Millisecond) // adds little to a short run
 		if err == nil {
 			if s.Run != nil && s.Run.Idle || ended != nil && tick == nil {
 				interval = time.Second

@@ -251,7 +251,7 @@ func (c *cluster) finish(id string, w *watched, m *emu.Merger) *ledger.Run {
 	c.must(err)
 	w.splits, err = m.Splits(sim.SamplesOf(parts))
 	c.must(err)
-	w.res, _, _, err = emu.ResultOf(p, run, m, parts)
+	w.res, _, _, err = emu.ResultOf(p, run, m, parts, nil)
 	c.must(err)
 	s := telemetry.NewSession(p, nil)
 	for _, b := range w.batches {

@@ -3,6 +3,7 @@ package emu
 import (
 	"github.com/rocemu/rocemu/actors"
 	"github.com/rocemu/rocemu/clock"
+	"github.com/rocemu/rocemu/coord/blob"
 	"github.com/rocemu/rocemu/coord/ledger"
 	"github.com/rocemu/rocemu/coord/slot"
 	"github.com/rocemu/rocemu/report/result"
@@ -78,7 +79,8 @@ func (s *slotFabric) Parts(end, at clock.Time) ([]byte, error) {
 	s.ended = true
 	s.disconnectPrograms()
 	s.recorder.writeFinal(s.fabric, end, at)
-	return result.EncodeParts(s.fabric.Parts(at))
+	b, err := result.EncodeParts(s.fabric.Parts(at))
+	return blob.Compress(b), err
 }
 
 // TakeJournal implements [slot.Recorder].

@@ -34,6 +34,7 @@ type Merger struct {
 	early            map[record.Record]bool // delivered from a tail, ahead of their batch
 	missingSightings uint64                 // dropped by full journals
 	batch            []record.Record
+	sorter           record.Sorter
 	snapshot         counters.Snapshot
 }
 
@@ -47,7 +48,7 @@ type slotJournal struct {
 
 // NewMerger returns a merger for a run with the given number of slots.
 func NewMerger(pl *plan.Plan, slots int) *Merger {
-	m := &Merger{plan: pl, deadlocks: sim.NewDeadlocks(pl), slots: make([]slotJournal, slots), early: map[record.Record]bool{}}
+	m := &Merger{plan: pl, deadlocks: sim.NewDeadlocks(pl), slots: make([]slotJournal, slots), devices: make([]string, 0, len(pl.Devices)), early: map[record.Record]bool{}}
 	for i := range pl.Devices {
 		m.devices = append(m.devices, pl.Devices[i].Name)
 	}
@@ -154,7 +155,7 @@ func (m *Merger) deliverRecords(batch []record.Record) {
 		batch = slices.DeleteFunc(batch, func(r record.Record) bool { return m.early[r] })
 	}
 	if batch = m.deadlocks.Records(batch); len(batch) > 0 && m.Records != nil {
-		slices.SortFunc(batch, record.Compare)
+		m.sorter.Sort(batch)
 		m.Records(batch)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"sync"
@@ -26,8 +27,8 @@ import (
 	"github.com/rocemu/rocemu/topology/plan"
 )
 
-// Model implements [coord.Model]. It caches plans by run, because resolving a
-// large fabric takes a second. The zero value is ready to use.
+// Model implements [coord.Model]. It caches plans by their files, because
+// resolving a large fabric is slow. The zero value is ready to use.
 type Model struct {
 	mu        sync.Mutex
 	plans     []cachedPlan
@@ -35,8 +36,14 @@ type Model struct {
 }
 
 type cachedPlan struct {
-	run  string
-	plan *plan.Plan
+	source ledger.RunSpec       // see sourceOf
+	plan   *plan.Plan           // may lack routes
+	layout func() leader.Layout // without Divide
+}
+
+// sourceOf returns the fields of s that determine its plan.
+func sourceOf(s *ledger.RunSpec) ledger.RunSpec {
+	return ledger.RunSpec{Files: s.Files, Set: s.Set, Seed: s.Seed}
 }
 
 // maxCachedPlans bounds the cache; a plan of thousands of RNICs takes 100 MB.
@@ -45,33 +52,44 @@ const maxCachedPlans = 2
 // Version implements coord.Model.
 func (m *Model) Version() string { return strconv.Itoa(sim.ModelVersion) }
 
-// Plan resolves a submitted run.
+// Plan resolves a submitted run, with all routes.
 func (m *Model) Plan(s *ledger.RunSpec) (*plan.Plan, error) {
+	c, err := m.findOrResolve(s)
+	if err == nil {
+		c.plan.RequireRoutes(nil)
+	}
+	return c.plan, err
+}
+
+func (m *Model) findOrResolve(s *ledger.RunSpec) (cachedPlan, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, k := range m.plans {
-		if k.run == s.ID {
-			return k.plan, nil
+	for _, c := range m.plans {
+		if reflect.DeepEqual(c.source, sourceOf(s)) {
+			return c, nil
 		}
 	}
 	p, err := m.resolveSpec(s)
 	if err != nil {
-		return nil, err
+		return cachedPlan{}, err
 	}
-	if s.ID != "" {
-		m.plans = append(m.plans, cachedPlan{s.ID, p})
-		if len(m.plans) > maxCachedPlans {
-			m.plans = m.plans[1:]
-		}
-	}
-	return p, nil
+	return m.addPlan(s, p), nil
 }
 
-// CachePlan adds an already resolved plan to the cache.
-func (m *Model) CachePlan(run string, p *plan.Plan) {
+// CachePlan adds the already resolved plan of s to the cache.
+func (m *Model) CachePlan(s *ledger.RunSpec, p *plan.Plan) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.plans = append(m.plans, cachedPlan{run, p})
+	m.addPlan(s, p)
+}
+
+// addPlan implements CachePlan. The caller must hold m.mu.
+func (m *Model) addPlan(s *ledger.RunSpec, p *plan.Plan) cachedPlan {
+	c := cachedPlan{sourceOf(s), p, sync.OnceValue(func() leader.Layout { return newLayout(p) })}
+	if m.plans = append(m.plans, c); len(m.plans) > maxCachedPlans {
+		m.plans = slices.Delete(m.plans, 0, 1)
+	}
+	return c
 }
 
 // Preload resolves the files that a client on this machine is about to submit, while
@@ -85,7 +103,7 @@ func (m *Model) Preload(files topology.LoadOptions) {
 	}
 	_, restoreGC := sim.TuneGC(0, 1)
 	defer restoreGC()
-	files.RegularOnly = true
+	files.RegularOnly, files.DeferRoutes = true, true
 	m.preloaded, _, _ = topology.Load(files)
 }
 
@@ -93,7 +111,7 @@ func (m *Model) Preload(files topology.LoadOptions) {
 func (m *Model) resolveSpec(s *ledger.RunSpec) (*plan.Plan, error) {
 	p := m.preloaded
 	m.preloaded = nil
-	if p != nil && len(s.Files) == 1 && len(s.Set) == 0 && s.Seed == nil && s.Files[0].Text == string(p.Resolved()) {
+	if p != nil && len(s.Files) == 1 && len(s.Set) == 0 && s.Seed == nil && s.Files[0].Text == string(p.Text) {
 		return p, nil
 	}
 	_, restoreGC := sim.TuneGC(0, 1)
@@ -102,18 +120,24 @@ func (m *Model) resolveSpec(s *ledger.RunSpec) (*plan.Plan, error) {
 	for _, f := range s.Files {
 		srcs = append(srcs, topology.Source{Name: f.Name, Text: []byte(f.Text)})
 	}
-	p, _, err := topology.Resolve(srcs, s.Set, s.Seed, nil)
+	p, _, err := topology.ResolveUnrouted(srcs, s.Set, s.Seed)
 	return p, err
 }
 
 // Layout implements coord.Model. A leaf forms a group with its RNICs; each
 // spine and core is a group of its own.
 func (m *Model) Layout(s *ledger.RunSpec) (*leader.Layout, error) {
-	p, err := m.Plan(s)
+	c, err := m.findOrResolve(s)
 	if err != nil {
 		return nil, err
 	}
-	l := &leader.Layout{Hash: hex.EncodeToString(p.Hash[:]), Window: p.Window, End: clock.Time(0).Add(p.Run.Limit)}
+	l := c.layout()
+	l.Divide = func(owner []int32) actors.Division { return sim.Divide(c.plan, owner, s.Batch) }
+	return &l, nil
+}
+
+func newLayout(p *plan.Plan) leader.Layout {
+	l := leader.Layout{Hash: hex.EncodeToString(p.Hash[:]), Window: p.Window, End: clock.Time(0).Add(p.Run.Limit)}
 	if p.Run.Until == plan.UntilTime {
 		l.End = min(l.End, p.Run.At)
 	}
@@ -122,8 +146,7 @@ func (m *Model) Layout(s *ledger.RunSpec) (*leader.Layout, error) {
 		l.Names[i] = p.Devices[i].Name
 	}
 	l.Groups = placementGroups(p)
-	l.Divide = func(owner []int32) actors.Division { return sim.Divide(p, owner, s.Batch) }
-	return l, nil
+	return l
 }
 
 // Fault binds a live fault to p, with the name and times that the ledger gave it.
@@ -255,10 +278,11 @@ func checkReachable(p *plan.Plan, at clock.Time) error {
 
 // Build implements coord.Model.
 func (m *Model) Build(s *ledger.RunSpec, hosted func(int32) bool, workers int) (slot.Fabric, error) {
-	p, err := m.Plan(s)
+	c, err := m.findOrResolve(s)
 	if err != nil {
 		return nil, err
 	}
+	p := c.plan
 	own := *p // live faults are added to a copy
 	own.Faults = slices.Clip(own.Faults)
 	mine := 0
@@ -277,8 +301,10 @@ func (m *Model) Build(s *ledger.RunSpec, hosted func(int32) bool, workers int) (
 	x := &slotFabric{fabric: f, fileFaults: len(p.Faults), restoreGC: end}
 	x.recorder = newRecorder(&own, s.Series || p.Telem.Interval > 0)
 	f.Engine.Stride = sim.Stride(&own)
-	if w := split.New(p); w != nil && s.Splits {
-		x.recorder.sightings.taps = w.Tap(f)
+	if s.Splits {
+		if w := split.New(p); w != nil {
+			x.recorder.sightings.taps = w.Tap(f)
+		}
 	}
 	f.Engine.Observe, f.Engine.Collect = x.beforeStretch, x.beforeWindow
 	return x, x.listenForPrograms()

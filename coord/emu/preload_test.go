@@ -2,6 +2,7 @@ package emu
 
 import (
 	"os"
+	"reflect"
 	"syscall"
 	"testing"
 
@@ -41,5 +42,44 @@ func TestPreloadLeavesPipesAlone(t *testing.T) {
 		if m.Preload(topology.LoadOptions{Files: []string{name}}); m.preloaded != nil {
 			t.Errorf("%s was loaded", name)
 		}
+	}
+}
+
+// A member computes the routes of its own switches, and others only on demand.
+func TestSlotRoutesOnlyItsSwitches(t *testing.T) {
+	const text = `
+schema: 1
+topology: {pods: 2, cores: 2, spines: 2, leaves: 2, servers: 2}
+workload: [{name: a, from: rnic1, to: rnic3, verb: write, size: 1KB}]
+`
+	whole, _, err := topology.ParseBytes("pods.yaml", []byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var m Model
+	spec, owner := ledger.RunSpec{ID: "a", Files: []ledger.File{{Name: "pods.yaml", Text: text}}}, PlaceEvenly(whole, 2)
+	f, err := m.Build(&spec, func(d int32) bool { return owner[d] == 1 }, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.(*slotFabric).Close()
+	p := f.(*slotFabric).fabric.Plan
+	for id := range p.RNICs[0] {
+		if routed := p.Devices[id].Groups != nil; routed != (owner[id] == 1) {
+			t.Errorf("%s is in slot %d, and slot 1 has its routes: %t", p.Devices[id].Name, owner[id], routed)
+		}
+	}
+	p.RequireRoutes(nil)
+	for id := range p.RNICs[0] {
+		got, want := &p.Devices[id], &whole.Devices[id]
+		for k := range uint32(len(p.RNICs)) {
+			if got.RouteTo(k+1, 0) != want.RouteTo(k+1, 0) || !reflect.DeepEqual(got.Groups, want.Groups) {
+				t.Errorf("%s has another route to rnic%d", got.Name, k+1)
+			}
+		}
+	}
+	spec.Set = []string{"seed=9"}
+	if other, err := m.Plan(&spec); err != nil || other.Seed != 9 {
+		t.Errorf("another fabric with the same ID got the cached plan: %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/rocemu/rocemu/actors"
 	"github.com/rocemu/rocemu/actors/mem"
 	"github.com/rocemu/rocemu/clock"
+	"github.com/rocemu/rocemu/coord/blob"
 	"github.com/rocemu/rocemu/coord/ledger"
 	"github.com/rocemu/rocemu/coord/slot"
 	"github.com/rocemu/rocemu/report/result"
@@ -32,30 +33,39 @@ type Cost struct {
 	Moves          int     `json:"moves"`
 }
 
-// partExpansion is the size of decoded and merged parts, relative to their encoding.
-const partExpansion = 16
+const (
+	partBytes    = 3 << 10 // of memory for a device's decoded and merged part
+	extraFetches = 2       // beyond one per core, so that decoding never waits for the network
+)
 
 // Parts fetches and decodes the parts of an ended run, several slots at a time.
 // fetch returns the blob with a given sum.
 func Parts(run *ledger.Run, fetch func(sum string) ([]byte, error)) (parts []*result.Part, err error) {
-	bySlot, errs := make([][]*result.Part, len(run.Slots)), make([]error, len(run.Slots))
-	room := make(chan struct{}, runtime.GOMAXPROCS(0))
-	var wg sync.WaitGroup
+	pending := make(chan int, len(run.Slots))
 	for i := range run.Slots {
-		d := run.Slots[i].Done
-		if d == nil {
+		if run.Slots[i].Done == nil {
 			return nil, fmt.Errorf("slot %d has not ended", i)
 		}
-		room <- struct{}{}
+		pending <- i
+	}
+	close(pending)
+	mem.Reserve(int64(len(run.Owner))*partBytes - mem.MinReserve)
+	bySlot, errs := make([][]*result.Part, len(run.Slots)), make([]error, len(run.Slots))
+	var wg sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) + extraFetches {
 		wg.Go(func() {
-			defer func() { <-room }()
-			b, err := fetch(d.Parts)
-			if err == nil {
-				mem.Reserve(int64(len(b)*min(cap(room), len(run.Slots)))*partExpansion - mem.MinReserve)
-				bySlot[i], err = result.DecodeParts(b)
-			}
-			if err != nil {
-				errs[i] = fmt.Errorf("slot %d: %w", i, err)
+			var encoded []byte
+			for i := range pending {
+				b, err := fetch(run.Slots[i].Done.Parts)
+				if err == nil {
+					encoded, err = blob.Decompress(b, encoded, blob.MaxDecompressed)
+				}
+				if err == nil {
+					bySlot[i], err = result.DecodeParts(encoded)
+				}
+				if err != nil {
+					errs[i] = fmt.Errorf("slot %d: %w", i, err)
+				}
 			}
 		})
 	}
@@ -65,8 +75,8 @@ func Parts(run *ledger.Run, fetch func(sum string) ([]byte, error)) (parts []*re
 
 // ResultOf returns the result of an ended run and a copy of its plan that
 // includes the live faults. The deadlocks come from m, on which
-// [Merger.Collect] must have been called.
-func ResultOf(known *plan.Plan, run *ledger.Run, m *Merger, parts []*result.Part) (*result.Result, *plan.Plan, Cost, error) {
+// [Merger.Collect] must have been called. See [sim.Finish] for ideals.
+func ResultOf(known *plan.Plan, run *ledger.Run, m *Merger, parts []*result.Part, ideals []clock.Duration) (*result.Result, *plan.Plan, Cost, error) {
 	if h := hex.EncodeToString(known.Hash[:]); h != run.Hash {
 		return nil, nil, Cost{}, fmt.Errorf("the run used plan %.12s, but this build resolves %.12s", run.Hash, h)
 	}
@@ -78,7 +88,7 @@ func ResultOf(known *plan.Plan, run *ledger.Run, m *Merger, parts []*result.Part
 		return nil, nil, Cost{}, err
 	}
 	eng, cost := sumCosts(run)
-	res := sim.Finish(pl, engineResult(run), parts, m.deadlocks, eng)
+	res := sim.Finish(pl, engineResult(run), parts, m.deadlocks, eng, ideals)
 	if want := run.Digest(); res.Digest != want {
 		return nil, nil, cost, fmt.Errorf("the parts have digest %s, the processes reported %s", res.Digest, want)
 	}
@@ -111,7 +121,7 @@ func InterimResult(known *plan.Plan, run *ledger.Run, m *Merger, responses []slo
 	if p, err = withPrograms(known, p, parts, end.At); err != nil {
 		return nil, nil, err
 	}
-	res := sim.Finish(p, end, parts, m.deadlocks, engine)
+	res := sim.Finish(p, end, parts, m.deadlocks, engine, nil)
 	if res.Verdict != result.Failed {
 		res.VerdictReason = fmt.Sprintf("interim result at %v; the run has not ended", end.At)
 	}

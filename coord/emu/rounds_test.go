@@ -75,7 +75,7 @@ func TestRoundsAfterCrash(t *testing.T) {
 	c.must(m.Collect(run, c.fetch))
 	parts, err := emu.Parts(run, c.fetch)
 	c.must(err)
-	res, _, cost, err := emu.ResultOf(p, run, m, parts)
+	res, _, cost, err := emu.ResultOf(p, run, m, parts, nil)
 	c.must(err)
 	if res.Digest != one.Digest || res.Verdict != one.Verdict || res.VirtualNS != one.VirtualNS {
 		t.Errorf("%s at %v, digest %s; alone %s at %v, %s", res.Verdict, res.VirtualNS, res.Digest, one.Verdict, one.VirtualNS, one.Digest)

@@ -64,6 +64,8 @@ type Options struct {
 	Source topology.LoadOptions
 	// Early, if set, is the result of [StartEarly] for these options.
 	Early *Cluster
+
+	unlisted bool // other terminals must not find the run
 }
 
 // Run runs p to its end. Cancelling ctx stops the fabric gracefully, and Run
@@ -81,7 +83,9 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (*remote.Outcome, error) 
 		return nil, err
 	}
 	address := client.Context{NATS: cluster.local.URL, Creds: cluster.local.Seed, PID: os.Getpid()}
-	defer o.registerContext(address)()
+	if !o.unlisted {
+		defer o.registerContext(address)()
+	}
 	dialer, err := address.Dialer("emuctl-run", 5*time.Second)
 	if err != nil {
 		return nil, err
@@ -99,7 +103,7 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (*remote.Outcome, error) 
 	}
 	defer observer.Close()
 	spec := o.runSpec(p, cluster.members)
-	cluster.model.CachePlan(spec.ID, &submitted)
+	cluster.model.CachePlan(&spec, &submitted)
 	running, finish := context.WithCancel(context.WithoutCancel(ctx))
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
@@ -118,9 +122,13 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (*remote.Outcome, error) 
 	if o.KillSeed != nil {
 		helpers.Go(func() { o.killRandomly(running, cluster.local) })
 	}
+	var analysis *sim.Analysis
+	if cluster.members*max(1, o.Workers) < sim.UsableCores() { // otherwise it would delay a slot
+		analysis = sim.StartAnalysis(&submitted)
+	}
 	return run.Collect(running, remote.CollectOptions{
 		Observer: observer, Live: !o.Observe.None(), Splits: o.Observe.Files, Progress: o.Progress,
-		Ended: cluster.local.Over(spec.ID), Blobs: cluster.local.Blobs(), NoSpareCore: cluster.members*max(1, o.Workers) >= sim.UsableCores(),
+		Ended: cluster.local.Over(spec.ID), Blobs: cluster.local.Blobs(), Analysis: analysis,
 	})
 }
 
@@ -204,7 +212,7 @@ func (o *Options) runSpec(p *plan.Plan, members int) ledger.RunSpec {
 	spec.CheckpointMS = int(leader.DefaultCheckpointInterval.Milliseconds())
 	spec.Series, spec.Splits = o.Observe.Files || !o.Observe.None(), o.Observe.Files
 	if p.Run.Until != plan.UntilStopped && !o.Interactive {
-		spec.Batch, spec.Horizon = true, batchHorizonMS
+		spec.Batch, spec.Horizon, spec.CheckpointMS = true, batchHorizonMS, 0
 	}
 	return spec
 }

@@ -12,7 +12,13 @@ const (
 	intervalPerDevice    = 5 * time.Millisecond  // until the first measurement
 )
 
-// cadence times the checkpoints of a live run. After a crash, a command takes
+// The budget for a fabric whose checkpoints are too large for DefaultCheckpointInterval.
+const (
+	largeTimeFactor        = 30
+	largeIntervalPerDevice = 500 * time.Microsecond
+)
+
+// cadence times the checkpoints of a run. After a crash, a command takes
 // effect only once the slots have replayed everything since the last checkpoint.
 // So a live run takes one per grant if the budget allows.
 type cadence struct {
@@ -20,11 +26,19 @@ type cadence struct {
 	// The intervals that the last two checkpoints call for. The shorter one
 	// counts, so that a single slow write does not cause a long gap.
 	last, previous time.Duration
+	large          time.Duration // see longestInterval; 0 until the first measurement
 }
 
 func (c *cadence) observeCost(took time.Duration, bytes int64) {
 	interval := max(took*checkpointTimeFactor, time.Duration(bytes)*intervalPerByte)
 	c.previous, c.last = cmp.Or(c.last, interval), interval
+	c.large = min(took*largeTimeFactor, time.Duration(bytes)*intervalPerByte) // the size bounds the effect of a slow write
+}
+
+// longestInterval returns the time after which any run needs another checkpoint. The
+// snapshots of all slots go to one store, so more members do not make them cheaper.
+func (c *cadence) longestInterval(devices int) time.Duration {
+	return max(DefaultCheckpointInterval, cmp.Or(c.large, time.Duration(devices)*largeIntervalPerDevice))
 }
 
 // isDue reports whether a fabric of the given size can afford another checkpoint.

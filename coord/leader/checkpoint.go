@@ -10,7 +10,7 @@ import (
 
 const (
 	// DefaultCheckpointInterval applies to batch runs. Live runs take checkpoints
-	// more often if those are cheap.
+	// more often if those are cheap, and large fabrics take them less often.
 	DefaultCheckpointInterval = 10 * time.Second
 	// Once retained batches fill highPressure of their memory, checkpoints are
 	// taken every urgentCheckpointInterval to release them.
@@ -67,7 +67,7 @@ func (l *Leader) driveCheckpoint(run *ledger.Run) {
 // checkpointDue reports whether it is time for a periodic checkpoint. A run that
 // executes nothing needs none.
 func (l *Leader) checkpointDue(run *ledger.Run) bool {
-	interval := cmp.Or(time.Duration(run.Spec.CheckpointMS)*time.Millisecond, DefaultCheckpointInterval)
+	interval := cmp.Or(time.Duration(run.Spec.CheckpointMS)*time.Millisecond, l.stateOf(run).cadence.longestInterval(len(run.Owner)))
 	if interval < 0 || run.Paused || run.Idle {
 		return false
 	}

@@ -35,7 +35,7 @@ type Group struct {
 }
 
 const (
-	// joinGrace is how long a run without a member count waits for members.
+	// joinGrace is how long a run without a member count waits for further members.
 	joinGrace = time.Second
 	// placementTimeout is how long a run waits for members that can host all
 	// its devices.
@@ -93,7 +93,7 @@ func (l *Leader) placeRun(run *ledger.Run) {
 	if len(members) == 0 && time.Since(p.since) > placementTimeout {
 		l.failIfIncompatible(spec)
 	}
-	if len(members) < max(1, spec.Members) || spec.Members == 0 && time.Since(p.since) < joinGrace {
+	if len(members) < max(1, spec.Members) || spec.Members == 0 && time.Since(p.since) < joinGrace && !l.isMembershipSettled() {
 		return
 	}
 	if spec.Members > 0 {
@@ -109,6 +109,18 @@ func (l *Leader) placeRun(run *ledger.Run) {
 	} else if time.Since(p.since) > placementTimeout {
 		l.commitEntry(&ledger.Entry{Kind: ledger.KindFail, Run: spec.ID, Why: err.Error()})
 	}
+}
+
+// isMembershipSettled reports whether all members have been sending heartbeats for so
+// long that no more are likely to be starting.
+func (l *Leader) isMembershipSettled() bool {
+	contacts := l.RecentContacts()
+	for name, m := range l.ledgerMembers() {
+		if c, ok := contacts[name]; !m.Retired && (!ok || time.Since(c.steadySince) < 2*joinGrace) {
+			return false
+		}
+	}
+	return true
 }
 
 // failIfIncompatible fails a run that has no members because they have another
@@ -224,6 +236,9 @@ func coreCount(m *ledger.Member) int { return max(1, m.Cores) }
 
 // pinDevices sets owner for the devices that members have pinned.
 func pinDevices(l *Layout, members []*ledger.Member, owner []int32) error {
+	if !slices.ContainsFunc(members, func(m *ledger.Member) bool { return len(m.Devices) > 0 }) {
+		return nil
+	}
 	ids := make(map[string]int32, len(l.Names))
 	for i, n := range l.Names {
 		ids[n] = int32(i)
@@ -247,7 +262,7 @@ func pinDevices(l *Layout, members []*ledger.Member, owner []int32) error {
 func unpinnedGroups(l *Layout, owner []int32) []Group {
 	var out []Group
 	for _, g := range l.Groups {
-		x := Group{Pod: g.Pod}
+		x := Group{Pod: g.Pod, Devices: make([]int32, 0, len(g.Devices))}
 		for _, d := range g.Devices {
 			if owner[d] < 0 {
 				x.Devices = append(x.Devices, d)

@@ -41,8 +41,8 @@ type CollectOptions struct {
 	Ended    <-chan struct{}        // signals the end sooner than polling does; may be nil
 	// Blobs, if set, is a store of the cluster that this process can read directly.
 	Blobs blob.Store
-	// NoSpareCore means that the run occupies this machine, so the lints wait for its end.
-	NoSpareCore bool
+	// Analysis, if set, is that of the submitted plan. Otherwise it starts when the run ends.
+	Analysis *sim.Analysis
 }
 
 // Outcome is a collected run. Its expectations have not been judged.
@@ -69,9 +69,6 @@ func (r *Run) Collect(ctx context.Context, options CollectOptions) (*Outcome, er
 	defer options.Observer.Close()
 	c := &collector{CollectOptions: options, run: r}
 	r.blobs = options.Blobs
-	if !options.NoSpareCore {
-		c.annotate = sim.StartAnnotating(r.submitted)
-	}
 	pollCtx, stopPolling := context.WithCancel(ctx)
 	var poller sync.WaitGroup
 	if options.Live {
@@ -95,6 +92,9 @@ func (r *Run) Collect(ctx context.Context, options CollectOptions) (*Outcome, er
 	if err != nil {
 		return nil, err
 	}
+	if theirs, ours := entry.Spec.ModelVersion, new(emu.Model).Version(); theirs != ours && entry.Phase == ledger.Ended {
+		return nil, fmt.Errorf("run %s has model version %s, but this emuctl has %s; fetch its result with the release that ran it", r.ID, theirs, ours)
+	}
 	r.final = entry
 	if err := r.checkReadable(ctx); err != nil {
 		return nil, err
@@ -110,10 +110,9 @@ func (r *Run) Collect(ctx context.Context, options CollectOptions) (*Outcome, er
 type collector struct {
 	CollectOptions
 	run         *Run
-	merger      *emu.Merger                      // nil until the number of slots is known
-	lastSampled time.Time                        // when the observer last received counters
-	annotate    func(*result.Result, *plan.Plan) // nil until the lints have started
-	finalSample *counters.Snapshot               // held back until the result gives its time
+	merger      *emu.Merger        // nil until the number of slots is known
+	lastSampled time.Time          // when the observer last received counters
+	finalSample *counters.Snapshot // held back until the result gives its time
 }
 
 // feedObserver passes new log entries to the observer.
@@ -178,8 +177,8 @@ func (c *collector) assembleOutcome(ctx context.Context) (*Outcome, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.annotate == nil {
-		c.annotate = sim.StartAnnotating(c.run.submitted)
+	if c.Analysis == nil {
+		c.Analysis = sim.StartAnalysis(c.run.submitted)
 	}
 	o := &Outcome{Plan: c.run.plan, observer: c.Observer}
 	merge := c.mergeInterim
@@ -190,7 +189,7 @@ func (c *collector) assembleOutcome(ctx context.Context) (*Outcome, error) {
 		return nil, err
 	}
 	c.Observer.SetPlan(o.Plan)
-	c.annotate(o.Result, o.Plan)
+	c.Analysis.Annotate(o.Result, o.Plan)
 	c.Observer.Finish(o.Result)
 	return o, nil
 }
@@ -218,7 +217,7 @@ func (c *collector) mergeFinal(ctx context.Context, entry *ledger.Run, o *Outcom
 		return err
 	}
 	c.splitFlows(parts, o)
-	if o.Result, o.Plan, o.Cost, err = emu.ResultOf(c.run.submitted, entry, c.merger, parts); err != nil {
+	if o.Result, o.Plan, o.Cost, err = emu.ResultOf(c.run.submitted, entry, c.merger, parts, c.Analysis.Ideals()); err != nil {
 		return err
 	}
 	if s, e := c.finalSample, &o.Result.Engine; s != nil {

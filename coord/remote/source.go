@@ -114,7 +114,7 @@ func (r *Run) mergeParts(ctx context.Context) (*result.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	res, p, _, err := emu.ResultOf(r.submitted, entry, r.newMerger(nil), parts)
+	res, p, _, err := emu.ResultOf(r.submitted, entry, r.newMerger(nil), parts, nil)
 	if err == nil {
 		r.plan = p
 	}

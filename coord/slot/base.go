@@ -37,10 +37,11 @@ func (r *Runner) storeState(ctx context.Context, s *unstoredSnapshot, stored *le
 			data, stored.Base = d, base.sum
 		}
 	}
-	stored.Size = int64(len(data))
-	if stored.Sum, err = blob.PutWithRetry(ctx, r.host.Blobs, data, storeTimeout); err == nil && usesDeltas && stored.Base == "" {
+	compressed := blob.Compress(data)
+	stored.Size = int64(len(compressed))
+	if stored.Sum, err = blob.PutWithRetry(ctx, r.host.Blobs, compressed, storeTimeout); err == nil && usesDeltas && stored.Base == "" {
 		base := &snapshotBase{Base: delta.NewBase(data), sum: stored.Sum}
-		base.budget.Store(2 * stored.Size)
+		base.budget.Store(2 * int64(len(data)))
 		r.base.Store(base)
 	}
 	return err
@@ -58,13 +59,21 @@ func (r *Runner) committedBase() *snapshotBase {
 
 // fetchState is the inverse of storeState.
 func (r *Runner) fetchState(ctx context.Context, stored *ledger.SlotSnapshot) ([]byte, error) {
-	full, err := r.fetchSnapshot(ctx, stored.FullSum())
+	full, err := r.fetchDecompressed(ctx, stored.FullSum())
 	if err != nil || stored.Base == "" {
 		return full, err
 	}
-	d, err := r.fetchSnapshot(ctx, stored.Sum)
+	d, err := r.fetchDecompressed(ctx, stored.Sum)
 	if err != nil {
 		return nil, err
 	}
 	return delta.Apply(full, d, maxBaseSize)
+}
+
+func (r *Runner) fetchDecompressed(ctx context.Context, sum string) ([]byte, error) {
+	b, err := r.fetchSnapshot(ctx, sum)
+	if err != nil {
+		return nil, err
+	}
+	return blob.Decompress(b, nil, blob.MaxDecompressed)
 }

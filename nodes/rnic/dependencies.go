@@ -17,7 +17,7 @@ func (r *RNIC) initTasks() {
 	}
 	r.tasks = taskgraph.New(&r.plan.TaskGraphs[r.num-1], len(r.flows))
 	r.tasks.Run(0, r)
-	for _, id := range r.index.awaitedAt[r.num-1] {
+	for _, id := range r.index.listsOf(r.num).awaitedAt {
 		if f := &r.plan.Flows[id]; f.QP >= 0 {
 			r.qps[r.plan.QPs[f.QP].BQPN-firstQPN].arrivals = f.Arrived
 		}
@@ -101,7 +101,7 @@ func (r *RNIC) fillTasks(part *result.Part) {
 		number int64
 	}
 	nextEvents := map[plan.Counter]request{}
-	for _, id := range r.index.awaitedAt[r.num-1] {
+	for _, id := range r.index.listsOf(r.num).awaitedAt {
 		f := &r.plan.Flows[id]
 		nextEvents[f.Arrived] = request{f, r.tasks.Value(f.Arrived) + 1}
 	}

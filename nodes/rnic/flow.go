@@ -39,7 +39,7 @@ const (
 )
 
 func (r *RNIC) initFlows() {
-	ids := r.index.flowsFrom[r.num-1]
+	ids := r.index.listsOf(r.num).flowsFrom
 	r.flows = make([]flow, len(ids))
 	r.flowTimers = slices.Grow(r.flowTimers, len(ids))
 	for i, id := range ids {
@@ -57,19 +57,19 @@ func (r *RNIC) initFlows() {
 		}
 		r.flowTimers.push(timer{spec.Start, fl.index})
 	}
-	for i, id := range r.index.tcpTo[r.num-1] {
+	for i, id := range r.index.listsOf(r.num).tcpTo {
 		spec := &r.plan.Flows[id]
 		acks := egress{spec.Ports.Reverse(), r.nic.Priority(spec.DSCP, spec.PCP)}
 		r.tcpReceivers = append(r.tcpReceivers, tcpReceiver{spec: spec, egress: acks, index: int32(i), wakeAt: clock.Never})
 	}
-	r.udpReceivers = make([]datagram.Receiver, len(r.index.udpTo[r.num-1]))
+	r.udpReceivers = make([]datagram.Receiver, len(r.index.listsOf(r.num).udpTo))
 	r.hasUDP = r.index.hasUDP
 	r.initTasks()
 }
 
 // flowByID returns the outbound flow with the given ID in the plan.
 func (r *RNIC) flowByID(id int32) *flow {
-	i, _ := slices.BinarySearch(r.index.flowsFrom[r.num-1], id)
+	i, _ := slices.BinarySearch(r.index.listsOf(r.num).flowsFrom, id)
 	return &r.flows[i]
 }
 

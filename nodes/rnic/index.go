@@ -20,11 +20,7 @@ type Index struct {
 	hasRates       bool // some flow has a rate limit
 	hasSecondPorts bool // some RNIC has two fabric ports
 
-	// IDs in the plan, indexed by RNIC number - 1. Flow IDs are sorted.
-	qps                     [][]int32 // by QPN - firstQPN; -1 for unassigned numbers
-	flowsFrom               [][]int32
-	awaitedAt               [][]int32 // inbound flows whose arrivals are counted
-	atomicsTo, tcpTo, udpTo [][]int32
+	lists []*idLists // by RNIC number - 1; nil where another process hosts the RNIC
 
 	// Equal settings are stored once, which saves memory and cache misses.
 	configs    map[configKey]*qp.Config
@@ -32,6 +28,16 @@ type Index struct {
 	dcqcn      map[*plan.NIC]*cc.Params
 	swift      map[*plan.NIC]*cc.SwiftParams
 }
+
+// idLists holds the IDs that one RNIC's QPs and flows have in the plan. Flow IDs are sorted.
+type idLists struct {
+	qps                     []int32 // by QPN - firstQPN; -1 for unassigned numbers
+	flowsFrom               []int32
+	awaitedAt               []int32 // inbound flows whose arrivals are counted
+	atomicsTo, tcpTo, udpTo []int32
+}
+
+func (x *Index) listsOf(k uint32) *idLists { return x.lists[k-1] }
 
 // configKey holds the inputs of a qp.Config.
 type configKey struct {
@@ -46,64 +52,81 @@ type tcpKey struct {
 	params *plan.TCPParams
 	mss    int
 	dctcp  bool
+	window int64 // of the receiver
 }
 
-// NewIndex builds the index of a plan.
-func NewIndex(pl *plan.Plan) *Index {
-	n := len(pl.RNICs)
+func tcpKeyOf(pl *plan.Plan, f *plan.Flow) tcpKey {
+	return tcpKey{&pl.RNIC(f.From).NIC.TCP, f.Packet, f.DCTCP, pl.RNIC(f.To).NIC.TCP.Window}
+}
+
+// NewIndex builds the index for the hosted devices of a plan, or for all if hosted is nil.
+func NewIndex(pl *plan.Plan, hosted func(device int32) bool) *Index {
 	x := &Index{
-		plan: pl, qps: make([][]int32, n), flowsFrom: make([][]int32, n), atomicsTo: make([][]int32, n),
-		awaitedAt: make([][]int32, n), tcpTo: make([][]int32, n), tcpConfigs: map[tcpKey]*tcp.Config{}, configs: map[configKey]*qp.Config{},
-		udpTo: make([][]int32, n), dcqcn: map[*plan.NIC]*cc.Params{}, swift: map[*plan.NIC]*cc.SwiftParams{},
+		plan: pl, lists: make([]*idLists, len(pl.RNICs)), tcpConfigs: map[tcpKey]*tcp.Config{}, configs: map[configKey]*qp.Config{},
+		dcqcn: map[*plan.NIC]*cc.Params{}, swift: map[*plan.NIC]*cc.SwiftParams{},
 	}
-	for _, d := range pl.RNICs {
-		nic := pl.Devices[d].NIC
+	for i, d := range pl.RNICs {
 		x.hasSecondPorts = x.hasSecondPorts || len(pl.Devices[d].FabricPorts()) > 1
-		if x.dcqcn[nic] == nil {
+		if hosted != nil && !hosted(d) {
+			continue
+		}
+		x.lists[i] = new(idLists)
+		if nic := pl.Devices[d].NIC; x.dcqcn[nic] == nil {
 			x.dcqcn[nic], x.swift[nic] = newDCQCNParams(nic), newSwiftParams(nic)
 		}
 	}
 	for i := range pl.QPs {
-		q := &pl.QPs[i]
-		if q.Recorded {
-			continue
+		if q := &pl.QPs[i]; !q.Recorded {
+			x.addQP(q.A, q.AQPN, int32(i))
+			x.addQP(q.B, q.BQPN, int32(i))
 		}
-		x.addQP(q.A, q.AQPN, int32(i))
-		x.addQP(q.B, q.BQPN, int32(i))
-		x.configOf(q.A, q)
-		x.configOf(q.B, q)
 	}
 	for i := range pl.Flows {
 		f := &pl.Flows[i]
 		x.hasRates = x.hasRates || f.Rate > 0
-		if f.Recorded() != nil {
-			continue
-		}
-		x.flowsFrom[f.From-1] = append(x.flowsFrom[f.From-1], int32(i))
-		if f.Verb >= roce.CmpSwap && f.Transport == plan.RC {
-			x.atomicsTo[f.To-1] = append(x.atomicsTo[f.To-1], int32(i))
-		}
-		if f.Transport == plan.TCP {
-			x.tcpTo[f.To-1] = append(x.tcpTo[f.To-1], int32(i))
-			x.addTCPConfig(pl, f)
-		}
-		if f.Transport == plan.UDP {
-			x.udpTo[f.To-1], x.hasUDP = append(x.udpTo[f.To-1], int32(i)), true
-		}
-		if f.Arrived != 0 {
-			x.awaitedAt[f.To-1] = append(x.awaitedAt[f.To-1], int32(i))
+		if f.Recorded() == nil {
+			x.addFlow(f, int32(i))
 		}
 	}
 	return x
 }
 
-// addQP assigns number qpn on RNIC k to the QP with the given ID.
-func (x *Index) addQP(k, qpn uint32, id int32) {
-	l := &x.qps[k-1]
-	for len(*l) <= int(qpn-firstQPN) {
-		*l = append(*l, -1)
+// addFlow lists a flow at its hosted ends.
+func (x *Index) addFlow(f *plan.Flow, id int32) {
+	x.hasUDP = x.hasUDP || f.Transport == plan.UDP
+	if from := x.listsOf(f.From); from != nil {
+		from.flowsFrom = append(from.flowsFrom, id)
+		if f.Transport == plan.TCP {
+			x.addTCPConfig(x.plan, f)
+		}
 	}
-	(*l)[qpn-firstQPN] = id
+	to := x.listsOf(f.To)
+	switch {
+	case to == nil:
+		return
+	case f.Transport == plan.TCP:
+		to.tcpTo = append(to.tcpTo, id)
+	case f.Transport == plan.UDP:
+		to.udpTo = append(to.udpTo, id)
+	case f.Verb >= roce.CmpSwap:
+		to.atomicsTo = append(to.atomicsTo, id)
+	}
+	if f.Arrived != 0 {
+		to.awaitedAt = append(to.awaitedAt, id)
+	}
+}
+
+// addQP assigns number qpn on RNIC k, if that is hosted, to the QP with the given ID.
+func (x *Index) addQP(k, qpn uint32, id int32) {
+	l := x.listsOf(k)
+	if l == nil {
+		return
+	}
+	for len(l.qps) <= int(qpn-firstQPN) {
+		l.qps = append(l.qps, -1)
+	}
+	l.qps[qpn-firstQPN] = id
+	x.configOf(k, &x.plan.QPs[id]) // workers may only read x.configs
 }
 
 // configOf returns the settings of the end of q at RNIC k.
@@ -134,13 +157,13 @@ func (x *Index) internConfig(k uint32, local, peer *roce.QPParams, mtu int) *qp.
 // addTCPConfig creates the settings for TCP flow f. Invalid ones were rejected
 // when the plan was resolved.
 func (x *Index) addTCPConfig(pl *plan.Plan, f *plan.Flow) {
-	t, peer := &pl.RNIC(f.From).NIC.TCP, &pl.RNIC(f.To).NIC.TCP
-	k := tcpKey{t, f.Packet, f.DCTCP}
+	k := tcpKeyOf(pl, f)
+	t := k.params
 	if x.tcpConfigs[k] != nil {
 		return
 	}
 	c := &tcp.Config{
-		MSS: int64(f.Packet), Initial: int64(t.InitialWindow) * int64(f.Packet), Window: peer.Window,
+		MSS: int64(f.Packet), Initial: int64(t.InitialWindow) * int64(f.Packet), Window: k.window,
 		RTOMin: t.RTOMin, RTOMax: t.RTOMax, Retries: t.Retries,
 	}
 	if f.DCTCP {

@@ -26,7 +26,7 @@ func newRNICPair(t *testing.T) (a, b *RNIC) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	idx := NewIndex(plan)
+	idx := NewIndex(plan, nil)
 	a, b = New(plan, plan.RNICs[0], idx), New(plan, plan.RNICs[1], idx)
 	a.ports[0].sendScheduled, b.ports[0].sendScheduled = true, true
 	return a, b

@@ -17,7 +17,7 @@ const (
 func (r *RNIC) registerMemory() {
 	r.memory.Register(0, 1<<62, qp.RemoteRead|qp.RemoteWrite|qp.RemoteAtomic, 0, true)
 	r.memory.Register(0, 1<<62, qp.RemoteRead, 0, true)
-	for _, id := range r.index.atomicsTo[r.num-1] {
+	for _, id := range r.index.listsOf(r.num).atomicsTo {
 		f := &r.plan.Flows[id]
 		if f.Opt != nil && f.Opt.Initial != 0 {
 			r.memory.SetWord(remoteAddress(f), f.Opt.Initial)

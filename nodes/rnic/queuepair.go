@@ -45,7 +45,7 @@ type queuePair struct {
 }
 
 func (r *RNIC) initQPs() {
-	ids := r.index.qps[r.num-1]
+	ids := r.index.listsOf(r.num).qps
 	r.qps = slices.Grow(r.inlineQPs[:0], len(ids))
 	for i, id := range ids {
 		q := queuePair{index: int32(i), id: id, peer: noPeer, timerAt: clock.Never}

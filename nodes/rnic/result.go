@@ -104,7 +104,7 @@ func (r *RNIC) fillReceived(part *result.Part) {
 		part.Received = slices.Grow(part.Received, inbound)
 	}
 	add := func(p result.RecvPart) { part.Received = append(part.Received, p) }
-	for i, id := range r.index.udpTo[r.num-1] {
+	for i, id := range r.index.listsOf(r.num).udpTo {
 		add(result.RecvPart{Flow: id, Bytes: r.udpReceivers[i].Bytes, Last: r.udpReceivers[i].LastArrival})
 	}
 	for i := range r.tcpReceivers {
@@ -118,7 +118,7 @@ func (r *RNIC) fillReceived(part *result.Part) {
 			add(result.RecvPart{Flow: r.plan.QPs[q.id].Flows[0], Messages: q.recvMessages, Bytes: q.recvBytes, Last: q.lastDelivery})
 		}
 	}
-	for _, id := range r.index.atomicsTo[r.num-1] {
+	for _, id := range r.index.listsOf(r.num).atomicsTo {
 		part.Words = append(part.Words, result.Word{Flow: id, Value: r.memory.Word(remoteAddress(&r.plan.Flows[id]))})
 	}
 }

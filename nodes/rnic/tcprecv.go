@@ -45,7 +45,7 @@ func (r *RNIC) handleSegment(now clock.Time, f *wire.Frame) {
 		if r.plan.Flows[id].From == r.num {
 			r.handleTCPAck(now, r.flowByID(id), f)
 		}
-	} else if i, found := slices.BinarySearch(r.index.tcpTo[r.num-1], id); found {
+	} else if i, found := slices.BinarySearch(r.index.listsOf(r.num).tcpTo, id); found {
 		r.handleTCPData(now, &r.tcpReceivers[i], f)
 	}
 }

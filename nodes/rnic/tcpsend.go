@@ -32,7 +32,7 @@ type tcpSender struct {
 
 func (r *RNIC) newTCPSender(spec *plan.Flow) *tcpSender {
 	s := &tcpSender{segmentReadyAt: clock.Never, wakeAt: clock.Never}
-	s.conn.Init(r.index.tcpConfigs[tcpKey{&r.nic.TCP, spec.Packet, spec.DCTCP}])
+	s.conn.Init(r.index.tcpConfigs[tcpKeyOf(r.plan, spec)])
 	return s
 }
 

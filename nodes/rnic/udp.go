@@ -79,7 +79,7 @@ func (r *RNIC) newIPFrame(kind wire.Kind, spec *plan.Flow, dst uint32) wire.Fram
 // other part of it is missing.
 func (r *RNIC) handleDatagram(now clock.Time, p *nicPort, f *wire.Frame) {
 	h := datagram.HeaderOf(f)
-	i, found := slices.BinarySearch(r.index.udpTo[r.num-1], h.Flow)
+	i, found := slices.BinarySearch(r.index.listsOf(r.num).udpTo, h.Flow)
 	if !found {
 		return
 	}

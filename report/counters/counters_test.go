@@ -19,9 +19,9 @@ func testResult() *result.Result {
 				"10": {TxFrames: 1},
 				"2": {
 					TxFrames: 4, RxBytes: 99,
-					PFC:   map[string]*result.PFCCounters{"3": {TxPause: 5, RxPauseNS: 1234}},
-					PG:    map[string]*result.PGCounters{"3": {SharedWatermark: 8, XOFFCount: 1}},
-					Queue: map[string]*result.QueueCounter{"3": {ECNMarked: 6, Watermark: 77}},
+					PFC:   result.ByIndex[result.PFCCounters]{{Index: 3, Counters: result.PFCCounters{TxPause: 5, RxPauseNS: 1234}}},
+					PG:    result.ByIndex[result.PGCounters]{{Index: 3, Counters: result.PGCounters{SharedWatermark: 8, XOFFCount: 1}}},
+					Queue: result.ByIndex[result.QueueCounter]{{Index: 3, Counters: result.QueueCounter{ECNMarked: 6, Watermark: 77}}},
 				},
 			},
 			Pools: map[string]*result.PoolCounters{"headroom": {Watermark: 3}},

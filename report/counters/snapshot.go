@@ -71,26 +71,23 @@ func fromSwitch(dst []Point, dev int32, c *result.SwitchCounters) []Point {
 		for id, v := range [...]uint64{RxFrames: p.RxFrames, TxFrames: p.TxFrames, RxBytes: p.RxBytes, TxBytes: p.TxBytes, CRCErrors: p.CRC, InDrops: p.InDrops} {
 			add(ID(id), -1, int64(v))
 		}
-		for _, i := range sortedNumbers(p.PFC) {
-			pfcPoints(p.PFC[strconv.Itoa(i)], func(id ID, v int64) { add(id, i, v) })
+		for i, f := range p.PFC.All() {
+			pfcPoints(f, func(id ID, v int64) { add(id, i, v) })
 		}
-		for _, i := range sortedNumbers(p.Watchdog) {
-			w := p.Watchdog[strconv.Itoa(i)]
+		for i, w := range p.Watchdog.All() {
 			add(WdDetected, i, int64(w.Detected))
 			add(WdRestored, i, int64(w.Restored))
 			add(WdTxDropped, i, int64(w.TxDropped))
 			add(WdRxDropped, i, int64(w.RxDropped))
 		}
-		for _, i := range sortedNumbers(p.PG) {
-			g := p.PG[strconv.Itoa(i)]
+		for i, g := range p.PG.All() {
 			add(PGOccupancy, i, g.Occupancy)
 			add(PGSharedMark, i, g.SharedWatermark)
 			add(PGHeadroomMark, i, g.HeadroomWatermark)
 			add(PGXoff, i, int64(g.XOFFCount))
 			add(PGDrops, i, int64(g.Drops))
 		}
-		for _, i := range sortedNumbers(p.Queue) {
-			q := p.Queue[strconv.Itoa(i)]
+		for i, q := range p.Queue.All() {
 			add(QueueTx, i, int64(q.TxFrames))
 			add(QueueDrops, i, int64(q.Drops))
 			add(QueueOccupancy, i, q.Occupancy)

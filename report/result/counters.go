@@ -117,18 +117,18 @@ type SwitchCounters struct {
 // PortCounters holds the counters of a switch port. Unused priorities, priority
 // groups and queues are omitted.
 type PortCounters struct {
-	Peer     string                   `json:"peer,omitempty"`     // The other end of the cable, as device:port.
-	RxFrames uint64                   `json:"rx_frames"`          // Frames received, excluding PFC.
-	TxFrames uint64                   `json:"tx_frames"`          // Frames sent, excluding PFC.
-	RxBytes  uint64                   `json:"rx_bytes"`           // Bytes of the frames received.
-	TxBytes  uint64                   `json:"tx_bytes"`           // Bytes of the frames sent.
-	CRC      uint64                   `json:"crc_errors"`         // Frames received with a bad FCS.
-	InDrops  uint64                   `json:"in_drops"`           // Frames dropped on ingress.
-	RxPause  uint64                   `json:"rx_pause,omitempty"` // 802.3x PAUSE frames received; they are counted but have no effect.
-	PFC      map[string]*PFCCounters  `json:"pfc,omitempty"`      // PFC counters by priority.
-	Watchdog map[string]*WatchCounter `json:"watchdog,omitempty"` // PFC watchdog counters by priority.
-	PG       map[string]*PGCounters   `json:"pg,omitempty"`       // Ingress counters by priority group.
-	Queue    map[string]*QueueCounter `json:"queue,omitempty"`    // Egress counters by queue.
+	Peer     string                `json:"peer,omitempty"`     // The other end of the cable, as device:port.
+	RxFrames uint64                `json:"rx_frames"`          // Frames received, excluding PFC.
+	TxFrames uint64                `json:"tx_frames"`          // Frames sent, excluding PFC.
+	RxBytes  uint64                `json:"rx_bytes"`           // Bytes of the frames received.
+	TxBytes  uint64                `json:"tx_bytes"`           // Bytes of the frames sent.
+	CRC      uint64                `json:"crc_errors"`         // Frames received with a bad FCS.
+	InDrops  uint64                `json:"in_drops"`           // Frames dropped on ingress.
+	RxPause  uint64                `json:"rx_pause,omitempty"` // 802.3x PAUSE frames received; they are counted but have no effect.
+	PFC      ByIndex[PFCCounters]  `json:"pfc,omitempty"`      // PFC counters by priority.
+	Watchdog ByIndex[WatchCounter] `json:"watchdog,omitempty"` // PFC watchdog counters by priority.
+	PG       ByIndex[PGCounters]   `json:"pg,omitempty"`       // Ingress counters by priority group.
+	Queue    ByIndex[QueueCounter] `json:"queue,omitempty"`    // Egress counters by queue.
 }
 
 // PFCCounters holds the PFC counters of one priority of a port.

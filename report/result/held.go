@@ -3,7 +3,6 @@ package result
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/rocemu/rocemu/internal/natural"
@@ -33,7 +32,7 @@ func (r *Result) HeldByRNICs() map[string]*Held {
 			}
 			h.Ports = append(h.Ports, dev+":"+num)
 			for i := range h.Span {
-				if c := ports[num].PFC[strconv.Itoa(i)]; c != nil {
+				if c := ports[num].PFC.At(i); c != nil {
 					h.Span[i] += c.RxPauseNS
 				}
 			}

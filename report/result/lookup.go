@@ -21,7 +21,7 @@ func (r *Result) PausedTime(device string, port, prio int) clock.Duration {
 		return clock.Duration(nic.RxPauseNS[prio])
 	}
 	if p := r.switchPort(device, port); p != nil {
-		if c := p.PFC[strconv.Itoa(prio)]; c != nil {
+		if c := p.PFC.At(prio); c != nil {
 			return clock.Duration(c.RxPauseNS)
 		}
 	}
@@ -32,7 +32,7 @@ func (r *Result) PausedTime(device string, port, prio int) clock.Duration {
 // queue was never used or does not exist.
 func (r *Result) Queue(device string, port int, queue uint8) QueueCounter {
 	if p := r.switchPort(device, port); p != nil {
-		if c := p.Queue[strconv.Itoa(int(queue))]; c != nil {
+		if c := p.Queue.At(int(queue)); c != nil {
 			return *c
 		}
 	}

@@ -210,10 +210,10 @@ func SortFindings(f []Finding) {
 
 func addPorts(t *Totals, s *SwitchCounters) {
 	for _, p := range s.Ports {
-		for _, c := range p.PFC {
+		for _, c := range p.PFC.All() {
 			t.PauseFrames += c.TxPause
 		}
-		for _, q := range p.Queue {
+		for _, q := range p.Queue.All() {
 			t.ECNMarked += q.ECNMarked
 		}
 	}

@@ -38,8 +38,8 @@ func DecodeParts(b []byte) ([]*Part, error) {
 	r := partReader{rest: b[8:]}
 	parts := make([]*Part, r.readCount(shape.minSize))
 	for i := range parts {
-		parts[i] = new(Part)
-		shape.readValue(&r, reflect.ValueOf(parts[i]).Elem())
+		parts[i] = (*Part)(shape.allocValues(1))
+		shape.readValue(&r, unsafe.Pointer(parts[i]))
 	}
 	switch {
 	case r.failed:
@@ -55,18 +55,24 @@ var partType = reflect.TypeFor[Part]()
 // A typeCodec encodes and decodes the values of one type.
 type typeCodec struct {
 	typ         reflect.Type
+	kind        reflect.Kind
+	size        int           // of a value in memory
+	offset      uintptr       // within the enclosing struct
 	elem        *typeCodec    // for an array, slice, map or pointer
 	fields      []*typeCodec  // for a struct
 	words       int           // if the type consists only of 64-bit integers, their number
 	key, item   reflect.Value // scratch space for a map
 	minSize     int           // size of the shortest encoding in bytes
 	fingerprint uint64        // hash of all field names and kinds
+
+	block          unsafe.Pointer // see allocValues
+	used, capacity int            // values in block
 }
 
 // newTypeCodec builds the codec for t. This takes about 0.1 ms for a Part, so it is
 // not cached.
 func newTypeCodec(t reflect.Type) *typeCodec {
-	f := &typeCodec{typ: t, minSize: 1}
+	f := &typeCodec{typ: t, kind: t.Kind(), size: int(t.Size()), minSize: 1}
 	h := fnv.New64a()
 	fmt.Fprint(h, t.Kind())
 	switch t.Kind() {
@@ -74,6 +80,7 @@ func newTypeCodec(t reflect.Type) *typeCodec {
 		f.minSize = 0
 		for i := range t.NumField() {
 			x := newTypeCodec(t.Field(i).Type)
+			x.offset = t.Field(i).Offset
 			f.fields, f.minSize = append(f.fields, x), f.minSize+x.minSize
 			fmt.Fprint(h, " ", t.Field(i).Name, " ", x.fingerprint)
 		}
@@ -112,9 +119,7 @@ func (f *typeCodec) hasOnlyWords() bool {
 	return false
 }
 
-func (f *typeCodec) wordsOf(v reflect.Value) []uint64 {
-	return unsafe.Slice((*uint64)(unsafe.Pointer(v.UnsafeAddr())), f.words)
-}
+func (f *typeCodec) wordsAt(p unsafe.Pointer) []uint64 { return unsafe.Slice((*uint64)(p), f.words) }
 
 // appendWords appends counters, most of which are zero. Each group of eight starts
 // with a mask of those that follow.
@@ -134,22 +139,29 @@ func appendWords(b []byte, words []uint64) []byte {
 
 // readWords reverses appendWords. The words must be zero.
 func (r *partReader) readWords(words []uint64) {
-	for group := range slices.Chunk(words, 8) {
-		if len(r.rest) == 0 || bits.Len8(r.rest[0]) > len(group) {
+	in, at := r.rest, 0
+	for first := 0; first < len(words); first += 8 {
+		if at == len(in) || first+bits.Len8(in[at]) > len(words) {
 			r.consumeOrFail(0)
 			return
 		}
-		mask := r.rest[0]
-		for r.rest = r.rest[1:]; mask != 0; mask &= mask - 1 {
-			group[bits.TrailingZeros8(mask)] = r.readUint()
+		mask := in[at]
+		for at++; mask != 0; mask &= mask - 1 {
+			word, n := binary.Uvarint(in[at:])
+			if n <= 0 {
+				r.consumeOrFail(0)
+				return
+			}
+			words[first+bits.TrailingZeros8(mask)], at = word, at+n
 		}
 	}
+	r.consumeOrFail(at)
 }
 
 // appendValue appends the encoding of v. Nil and empty collections are distinguished.
 func (f *typeCodec) appendValue(b []byte, v reflect.Value) []byte {
 	if f.words > 0 {
-		return appendWords(b, f.wordsOf(v))
+		return appendWords(b, f.wordsAt(unsafe.Pointer(v.UnsafeAddr())))
 	}
 	switch v.Kind() {
 	case reflect.Struct:
@@ -215,46 +227,76 @@ func appendString(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// readValue decodes the next value into v.
-func (f *typeCodec) readValue(r *partReader, v reflect.Value) {
-	if f.words > 0 {
-		r.readWords(f.wordsOf(v))
-		return
+// allocValues returns n > 0 consecutive zero values. It takes them from larger blocks,
+// because a result has millions of small objects that all live equally long.
+func (f *typeCodec) allocValues(n int) unsafe.Pointer {
+	const maxBlockBytes = 32 << 10
+	if f.used+n > f.capacity {
+		f.used, f.capacity = 0, max(n, min(2*f.capacity, maxBlockBytes/f.size))
+		f.block = reflect.MakeSlice(reflect.SliceOf(f.typ), f.capacity, f.capacity).UnsafePointer()
 	}
-	switch v.Kind() {
-	case reflect.Struct:
-		for i, x := range f.fields {
-			x.readValue(r, v.Field(i))
+	f.used += n
+	return unsafe.Add(f.block, (f.used-n)*f.size)
+}
+
+// readValue decodes the next value into p, which points to a zero value of f's type.
+// The client decodes the parts of all slots, so this limits what more machines can gain.
+func (f *typeCodec) readValue(r *partReader, p unsafe.Pointer) {
+	switch {
+	case f.words > 0:
+		r.readWords(f.wordsAt(p))
+	case f.kind == reflect.Struct:
+		for _, x := range f.fields {
+			x.readValue(r, unsafe.Add(p, x.offset))
 		}
-	case reflect.Array:
-		for i := range v.Len() {
-			f.elem.readValue(r, v.Index(i))
+	case f.kind == reflect.Array:
+		f.elem.readValues(r, p, f.typ.Len())
+	case len(r.rest) > 0 && r.rest[0] == 0: // the zero value of every other kind
+		r.rest = r.rest[1:]
+	case f.kind == reflect.Slice:
+		header := (*[]struct{})(p) // all slices have the same layout
+		if n, _ := r.readOptionalCount(f.elem.minSize); n == 0 {
+			*header = []struct{}{}
+		} else {
+			first := f.elem.allocValues(n)
+			*header = unsafe.Slice((*struct{})(first), n)
+			f.elem.readValues(r, first, n)
 		}
-	case reflect.Slice:
-		if n, present := r.readOptionalCount(f.elem.minSize); present {
-			v.Set(reflect.MakeSlice(f.typ, n, n))
-			for i := range n {
-				f.elem.readValue(r, v.Index(i))
-			}
+	case f.kind == reflect.Pointer:
+		if r.readUint() != 1 {
+			r.consumeOrFail(0)
+			return
 		}
+		target := f.elem.allocValues(1)
+		*(*unsafe.Pointer)(p) = target
+		f.elem.readValue(r, target)
+	case f.kind == reflect.Uint64:
+		*(*uint64)(p) = r.readUint()
+	case f.kind == reflect.Int64:
+		*(*int64)(p) = r.readInt()
+	case f.kind == reflect.String:
+		*(*string)(p) = r.readString()
+	default:
+		f.readReflected(r, reflect.NewAt(f.typ, p).Elem())
+	}
+}
+
+func (f *typeCodec) readValues(r *partReader, first unsafe.Pointer, n int) {
+	for i := range n {
+		f.readValue(r, unsafe.Add(first, i*f.size))
+	}
+}
+
+// readReflected decodes a map, or a scalar whose range needs checking, into v.
+func (f *typeCodec) readReflected(r *partReader, v reflect.Value) {
+	switch f.kind {
 	case reflect.Map:
 		f.readMap(r, v)
-	case reflect.Pointer:
-		switch r.readUint() {
-		case 0:
-		case 1:
-			v.Set(reflect.New(f.typ.Elem()))
-			f.elem.readValue(r, v.Elem())
-		default:
-			r.consumeOrFail(0)
-		}
 	case reflect.Bool:
 		n := r.readUint()
 		r.failed = r.failed || n > 1
 		v.SetBool(n == 1)
-	case reflect.String:
-		v.SetString(r.readString())
-	case reflect.Uint8, reflect.Uint64:
+	case reflect.Uint8:
 		n := r.readUint()
 		r.failed = r.failed || v.OverflowUint(n)
 		v.SetUint(n)
@@ -274,7 +316,7 @@ func (f *typeCodec) readMap(r *partReader, v reflect.Value) {
 	for range n {
 		f.key.SetString(r.readString())
 		f.item.SetZero()
-		f.elem.readValue(r, f.item)
+		f.elem.readValue(r, unsafe.Pointer(f.item.UnsafeAddr()))
 		v.SetMapIndex(f.key, f.item)
 	}
 }

@@ -19,7 +19,7 @@ const (
 	requestSeconds = 0.7e-6  // to post and complete a request
 	mergeSeconds   = 0.06e-6 // to add a request to the result
 	qpSeconds      = 5e-6    // to build, activate and report a QP
-	deviceSeconds  = 60e-6   // to build and report a device
+	deviceSeconds  = 40e-6   // to build and report a device
 
 	// Cache misses double the cost of a hop at this many QPs, or at a 25th as
 	// many devices. Beyond that, their cost grows with the square root.
@@ -30,18 +30,20 @@ const (
 // and costs a hundred times as much as a later one.
 const warmUpHopsPerQP = 6
 
-// assumeCost sets Rate and SetupS from the figures of the reference machine.
+// setupCost holds the CPU seconds that one process spends outside the engine.
+type setupCost struct {
+	load, build, lint float64
+	finish            float64 // to collect and merge the parts, and to print the summary
+}
+
+func (c setupCost) sumPhases() float64 { return c.load + c.build + c.lint + c.finish }
+
+// assumeCost sets the rate and the set-up from the figures of the reference machine.
 func (r *Report) assumeCost(e *sim.Estimate) {
 	misses := math.Sqrt(float64(r.QPs+25*r.Devices) / doublingQPs)
 	r.Rate = (r.Events + 1) / ((r.Hops+1)*hopSeconds*(1+misses) + e.Requests*requestSeconds)
-	r.SetupS = float64(r.QPs)*qpSeconds + float64(r.Devices)*deviceSeconds + e.KeptRequests*mergeSeconds
-}
-
-// rehearseOutput does the work that follows a run. On a large fabric, lints and output
-// can take as long as a short run.
-func rehearseOutput(p *plan.Plan, res *result.Result) error {
-	sim.Annotate(res, p)
-	return report.WriteJSON(io.Discard, res)
+	third := (float64(r.QPs)*qpSeconds + float64(r.Devices)*deviceSeconds) / 3
+	r.setup.build, r.setup.lint, r.setup.finish = third, third, third+e.KeptRequests*mergeSeconds
 }
 
 // Rate cuts leave the busiest port idle until the senders have recovered. These limits
@@ -67,6 +69,10 @@ func estimateTail(p *plan.Plan, e *sim.Estimate, start *result.Totals) clock.Dur
 // A reading is the progress of a probe.
 type reading struct{ cpu, hops float64 }
 
+func takeReading(f *sim.Fabric) reading {
+	return reading{sim.CPUSeconds(), float64(f.Engine.Totals().Hops)}
+}
+
 // measureCost runs the start of the fabric and replaces the assumed figures. The
 // remaining hops are taken to cost as much as those after the warm-up.
 func (r *Report) measureCost(ctx context.Context, p *plan.Plan, e *sim.Estimate, probe time.Duration) error {
@@ -76,10 +82,14 @@ func (r *Report) measureCost(ctx context.Context, p *plan.Plan, e *sim.Estimate,
 	start := sim.CPUSeconds()
 	res, err := sim.Run(probing, p, sim.Options{
 		Workers: 1, Skipping: sim.SkipNever,
-		OnBuild: func(*sim.Fabric) error { built.cpu = sim.CPUSeconds(); return nil },
+		OnBuild: func(f *sim.Fabric) error {
+			built = takeReading(f)
+			f.Engine.Ending = func(clock.Time, uint64) { last = takeReading(f) }
+			return nil
+		},
 		Sampler: sim.Every(4 * p.Settle),
 		Sample: func(_ clock.Time, f *sim.Fabric) {
-			last = reading{sim.CPUSeconds(), float64(f.Engine.Totals().Hops)}
+			last = takeReading(f)
 			overdue := last.cpu - built.cpu - probe.Seconds()/4
 			if warm.cpu == 0 && overdue > 0 && (last.hops > warmUpHopsPerQP*float64(r.QPs) || overdue > 4*qpSeconds*float64(r.QPs)) {
 				warm = last
@@ -91,18 +101,19 @@ func (r *Report) measureCost(ctx context.Context, p *plan.Plan, e *sim.Estimate,
 	if err != nil || res.Engine.FrameHops == 0 {
 		return err
 	}
-	if err := rehearseOutput(p, res); err != nil {
+	if err := report.WriteSummary(io.Discard, res, false); err != nil {
 		return err
 	}
 	r.MaySkip = maySkip(p, &res.Totals)
-	done, total := &res.Engine, sim.CPUSeconds()-start
+	done, finished := &res.Engine, sim.CPUSeconds()
+	sim.Annotate(res, p)
 	running := max(last.cpu-built.cpu, 1e-6)
-	r.SetupS = total - running
+	r.setup.build, r.setup.finish, r.setup.lint = built.cpu-start, finished-built.cpu-running, sim.CPUSeconds()-finished
 	if probing.Err() == nil || last.hops <= warm.hops { // the traffic has ended
 		r.Hops = float64(done.FrameHops)
 	} else {
 		running += max(r.Hops-float64(done.FrameHops), 0) * (last.cpu - warm.cpu) / (last.hops - warm.hops)
-		r.SetupS += e.KeptRequests * mergeSeconds
+		r.setup.finish += e.KeptRequests * mergeSeconds
 	}
 	r.Measured, r.PerWindow = true, float64(done.Events)/float64(done.Windows)
 	r.Events = r.Hops * float64(done.Events) / float64(done.FrameHops)

@@ -22,6 +22,7 @@ type schedule struct {
 	owner     []int32
 	processes int
 	steps     float64
+	grants    float64 // that the slots have to wait for, after gaps in the traffic
 	// share is the fraction of all work that falls to the busiest slot of each step.
 	share float64
 	// crossing is the fraction of all hops that enter or leave the slot with the most of them.
@@ -113,6 +114,7 @@ func (r *Report) measureSchedules(ctx context.Context, p *plan.Plan, e *sim.Esti
 				continue
 			}
 			if start >= c.end.Add(p.Window/2) { // a gap without events
+				c.grants += min(1, float64(start.Sub(c.end))/float64(grantWindows*p.Window))
 				c.end = start
 			}
 			step, _ := c.stepAt(start)
@@ -133,12 +135,15 @@ func (r *Report) measureSchedules(ctx context.Context, p *plan.Plan, e *sim.Esti
 		if share := float64(c.critical) / events; ended {
 			c.share, c.steps = share, float64(c.count)
 		} else if step, _ := c.stepAt(clock.Time(e.Span)); c.count >= minProbedSteps {
-			c.share = max(c.share, share)
+			c.share, c.grants = max(c.share, share), c.grants*max(1, r.Events/events)
 			c.steps = max(float64(c.count)*max(1, r.Events/events), float64((e.Busy+r.tail)/step))
 		}
 	}
 	return nil
 }
+
+// grantWindows is the typical length of a grant on a fabric with little traffic.
+const grantWindows = 8192
 
 // maxWholeRun is the length, in probes, up to which a run is followed to its end.
 // Nothing else reveals how long congestion control delays the last flows.

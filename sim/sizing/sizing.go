@@ -30,6 +30,9 @@ type Options struct {
 	Latency time.Duration // of the network from one member to another, one way
 	// Place returns the slot of each device in a cluster of equal members.
 	Place func(processes int) []int32
+	// TimeExchanges, if set, measures the seconds that two local processes take to start
+	// and end, and for a nearly empty exchange. If it fails, typical figures apply.
+	TimeExchanges func(ctx context.Context, overNATS bool) (launch, exchange float64, err error)
 }
 
 // Report is the prediction for one fabric.
@@ -63,6 +66,8 @@ type Report struct {
 	Skips         bool          `json:"skips_periods"` // one process skips repetitions, which several cannot
 	MaySkip       bool          `json:"may_skip"`      // CPUS assumes that nothing is skipped, and may be far too high
 	LatencyS      float64       `json:"latency_s"`     // assumed between machines, one way
+	Memory        Transport     `json:"shared_memory"`
+	NATS          Transport     `json:"nats"`
 	SecondMachine SecondMachine `json:"second_machine"`
 
 	// FastForward is nil unless the file sets run.fast_forward.
@@ -71,7 +76,7 @@ type Report struct {
 	// Jobs holds the forecast for each job on an otherwise idle fabric, by name.
 	Jobs map[string]*result.Job `json:"jobs,omitempty"`
 
-	loadS float64        // the part of SetupS that loads the plan
+	setup setupCost
 	tail  clock.Duration // see estimateTail
 }
 
@@ -82,7 +87,7 @@ func Advise(ctx context.Context, p *plan.Plan, o Options) (*Report, error) {
 	r := &Report{
 		Name: p.Name, Devices: len(p.Devices), RNICs: len(p.RNICs), QPs: e.QPs, Flows: e.Flows, MemoryBytes: e.Memory, BudgetBytes: o.Budget,
 		Hops: e.Hops, Events: e.Events, SpanNS: result.NS(e.Span), Truncated: e.Truncated, WindowNS: result.NS(p.Window), Windows: e.Windows,
-		PerWindow: e.Events / max(e.Windows, 1), Cores: sim.UsableCores(), Jobs: e.Jobs, LatencyS: o.Latency.Seconds(), loadS: loading,
+		PerWindow: e.Events / max(e.Windows, 1), Cores: sim.UsableCores(), Jobs: e.Jobs, LatencyS: o.Latency.Seconds(), setup: setupCost{load: loading},
 	}
 	if e.BottleneckDev >= 0 {
 		r.Bottleneck = p.PortName(e.BottleneckDev, e.BottleneckPort)
@@ -98,18 +103,23 @@ func Advise(ctx context.Context, p *plan.Plan, o Options) (*Report, error) {
 			return nil, err
 		}
 	}
-	r.SetupS += loading
+	r.SetupS = r.setup.sumPhases()
 	r.CPUS = r.SetupS + r.Events/r.Rate
 	r.Workers = max(1, min(r.Cores, sim.Workers(p, 0, r.Cores), int(r.PerWindow/eventsPerWorker)))
 	schedules := estimateSchedules(p, &e, r.Windows, o.Place)
 	if r.Measured && r.SetupS < maxRepeatedSetup*o.Probe.Seconds() {
-		if err := errors.Join(r.measureSchedules(ctx, p, &e, schedules, o.Probe), r.trySkipping(ctx, p, loading, o.Probe)); err != nil {
+		if err := errors.Join(r.measureSchedules(ctx, p, &e, schedules, o.Probe), r.trySkipping(ctx, p, o.Probe)); err != nil {
 			return nil, err
 		}
 	}
+	r.Memory, r.NATS = sharedMemory, overNATS
+	if r.Measured && len(schedules) > 0 && o.TimeExchanges != nil {
+		r.Memory.adoptTimes(o.TimeExchanges(ctx, false))
+		r.NATS.adoptTimes(o.TimeExchanges(ctx, true))
+	}
 	r.compareSchedules(schedules)
 	r.forecastFastForward(p, &e)
-	return r, nil
+	return r, ctx.Err()
 }
 
 // maxRepeatedSetup is the longest set-up, in probes, that further probes repeat. In a

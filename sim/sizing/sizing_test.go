@@ -12,6 +12,7 @@ import (
 func forecastHalves(r Report) Report {
 	size := float64(r.RNICs)
 	r.Cores, r.Rate, r.Events, r.Hops, r.SetupS = 2, 1e7, 1e4*size, 6e3*size, 50e-6*size
+	r.setup, r.Memory, r.NATS = setupCost{build: r.SetupS * 0.65, finish: r.SetupS * 0.35}, sharedMemory, overNATS
 	r.CPUS = r.SetupS + r.Events/r.Rate
 	r.compareSchedules([]*schedule{{Division: actors.Division{Step: clock.Microsecond}, processes: 2, steps: 2000, share: 0.52, crossing: 0.05}})
 	return r

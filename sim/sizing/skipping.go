@@ -2,9 +2,11 @@ package sizing
 
 import (
 	"context"
+	"io"
 	"runtime"
 	"time"
 
+	"github.com/rocemu/rocemu/report"
 	"github.com/rocemu/rocemu/report/result"
 	"github.com/rocemu/rocemu/sim"
 	"github.com/rocemu/rocemu/topology/plan"
@@ -21,7 +23,7 @@ func maySkip(p *plan.Plan, start *result.Totals) bool {
 
 // trySkipping runs p with skipping, and sets Skips if that saves most hops. It corrects
 // CPUS only if the trial reaches the end, because the rest of a run need not repeat.
-func (r *Report) trySkipping(ctx context.Context, p *plan.Plan, loading float64, probe time.Duration) error {
+func (r *Report) trySkipping(ctx context.Context, p *plan.Plan, probe time.Duration) error {
 	limit, timed := probe/2, r.MaySkip && p.Run.Until != plan.UntilStopped
 	if timed {
 		limit = skippingProbes * probe
@@ -34,8 +36,8 @@ func (r *Report) trySkipping(ctx context.Context, p *plan.Plan, loading float64,
 	}
 	r.Skips = 2*res.Engine.Skipped.FrameHops > res.Engine.FrameHops
 	if r.MaySkip = r.MaySkip || r.Skips; ended && timed {
-		err = rehearseOutput(p, res)
-		r.CPUS, r.MaySkip = loading+sim.CPUSeconds()-start, false
+		err = report.WriteSummary(io.Discard, res, false)
+		r.CPUS, r.MaySkip = r.setup.load+r.setup.lint+sim.CPUSeconds()-start, false
 	}
 	return err
 }

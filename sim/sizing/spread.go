@@ -15,31 +15,37 @@ import (
 const (
 	controlTrips = 80 // across the network, to submit a run and fetch its result
 
-	// Each process resolves the plan again, and the client decodes and merges all
-	// parts. The rest of the set-up is divided among the processes.
-	serialSetup  = 0.35
-	dividedSetup = 1.0
+	startSeconds   = 0.04  // the part of loading that any new process needs, and LaunchS includes
+	peerShare      = 0.125 // of an exchange, for each further peer
+	grantExchanges = 4     // the cost of waiting for a grant, without the leader's disk
 
 	// Equal work takes unequal time, and each step waits for the slowest process.
-	jitter = 1.1
+	jitter = 1.05
 
 	frameBytes = 32   // of a frame in a batch
 	linkRate   = 10e9 // bits per second between machines
 )
 
-// A transport holds the seconds that a run and each of its exchanges cost one process.
-type transport struct {
-	launch  float64 // to start and end the run
-	hop     float64 // until a batch has woken its receiver, without the network
-	message float64 // per peer
-	frame   float64 // per frame sent or received
+// A Transport holds the seconds that a run and each of its exchanges cost one process.
+type Transport struct {
+	LaunchS   float64 `json:"launch_s"`   // to start and end the run
+	ExchangeS float64 `json:"exchange_s"` // with one peer, without frames or network latency
+	Measured  bool    `json:"measured"`   // on this machine; otherwise the figures are typical
+
+	frame float64 // per frame sent or received
 }
 
 var (
-	sharedMemory = transport{launch: 0.06, hop: 12e-6, message: 5e-6, frame: 70e-9}
+	sharedMemory = Transport{LaunchS: 0.06, ExchangeS: 12e-6, frame: 50e-9}
 	// The NATS server shares the cores of the members, as it does in a small cluster.
-	overNATS = transport{launch: 0.15, hop: 240e-6, message: 30e-6, frame: 250e-9}
+	overNATS = Transport{LaunchS: 0.06, ExchangeS: 200e-6, frame: 250e-9}
 )
+
+func (t *Transport) adoptTimes(launch, exchange float64, err error) {
+	if err == nil {
+		t.LaunchS, t.ExchangeS, t.Measured = launch, exchange, true
+	}
+}
 
 // requiredGain is the predicted speed-up from which more processes are recommended.
 // A smaller one is within the error of the prediction.
@@ -79,30 +85,33 @@ type forecast struct {
 
 func (f forecast) wallTime(latency float64) float64 { return f.work + f.fixed + f.trips*latency }
 
-func (r *Report) forecastRun(s *schedule, t transport) forecast {
+func (r *Report) forecastRun(s *schedule, t Transport) forecast {
 	_, slots := s.stepAt(0)
 	trips := s.steps
 	if slots >= natsbus.MinProcsForHub {
 		trips *= 2
 	}
-	setup := 2*r.loadS + (r.SetupS-r.loadS)*(serialSetup+dividedSetup/float64(s.processes))
+	// The client resolves the plan, and then all members at once. They divide the building
+	// and collecting, but the client decodes and merges all parts. It lints while it waits.
+	c := r.setup
+	members := max(c.load-startSeconds, 0) + (c.build+c.finish)/float64(s.processes) + jitter*s.share*r.Events/r.Rate + s.crossing*r.Hops*t.frame
 	return forecast{
-		work:  setup + jitter*s.share*r.Events/r.Rate + s.crossing*r.Hops*t.frame,
-		fixed: t.launch + trips*t.hop + s.steps*float64(slots-1)*t.message,
-		trips: trips + controlTrips,
+		work:  c.load + max(members, c.lint) + c.finish,
+		fixed: t.LaunchS + (trips+s.steps*float64(slots-2)*peerShare)*t.ExchangeS + s.grants*grantExchanges*r.NATS.ExchangeS,
+		trips: trips + 2*s.grants + controlTrips,
 	}
 }
 
 // compareSchedules fills in the choices and the recommendation.
 func (r *Report) compareSchedules(schedules []*schedule) {
 	r.Choices = []Choice{{Processes: 1, Islands: 1, WallS: r.CPUS, Gain: 1, ClusterWallS: r.CPUS, ClusterGain: 1}}
-	network := overNATS
+	network := r.NATS
 	network.frame += frameBytes * 8 / linkRate / 2 // full duplex
 	for _, s := range schedules {
 		step, _ := s.stepAt(0)
 		c := Choice{Processes: s.processes, Cut: s.Cables, Islands: s.CountIslands(0), StepNS: result.NS(step), Steps: s.steps}
 		if s.processes <= r.Cores {
-			c.WallS = r.forecastRun(s, sharedMemory).wallTime(0)
+			c.WallS = r.forecastRun(s, r.Memory).wallTime(0)
 			c.Gain = r.CPUS / c.WallS
 		}
 		f := r.forecastRun(s, network)
@@ -156,6 +165,14 @@ func (r *Report) formatChoices() string {
 	notes := ""
 	if len(r.Choices) > 1 {
 		notes = "The last column is for emuctl submit --batch --no-series.\n"
+		if slices.ContainsFunc(r.Choices[1:], func(c Choice) bool { return c.Islands == c.Processes }) {
+			notes += "Where each process is an island, no frames cross, and the step is the time between meetings.\n"
+		}
+		how := "assumed; measuring needs a probe and emud"
+		if r.Memory.Measured && r.NATS.Measured {
+			how = "measured here"
+		}
+		notes += fmt.Sprintf("An exchange takes %s through memory and %s through NATS (%s).\n", formatLatency(r.Memory.ExchangeS), formatLatency(r.NATS.ExchangeS), how)
 		if r.MaySkip || r.FastForward != nil {
 			notes += "The gains are upper bounds: one process may skip part of this run, and several cannot.\n"
 		}

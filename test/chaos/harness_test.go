@@ -204,7 +204,7 @@ func (l *local) result(id string, tick func(*coord.Status)) (*result.Result, *le
 	if err := errors.Join(err, merger.Collect(run, fetch)); err != nil {
 		l.t.Fatal(err)
 	}
-	r, _, cost, err := emu.ResultOf(p, run, merger, parts)
+	r, _, cost, err := emu.ResultOf(p, run, merger, parts, nil)
 	if err != nil {
 		l.t.Fatal(err)
 	}

@@ -187,8 +187,8 @@ func TestGNMI(t *testing.T) {
 	}
 	// Stopping may complete a partial window: at most 1 us at 100 Gbit/s.
 	port := g.end().Switches["leaf2"].Ports["4"]
-	if more := port.TxFrames - live["tx_frames"]; live["tx_frames"] == 0 || more > 12 || uint64(port.Queue["3"].Watermark) != live["queue_watermark"] || port.Queue["3"].ECNMarked-live["queue_ecn_marked"] > 12 {
-		t.Errorf("the result has %+v, queue 3 %+v; when paused %v", port, port.Queue["3"], live)
+	if more := port.TxFrames - live["tx_frames"]; live["tx_frames"] == 0 || more > 12 || uint64(port.Queue.At(3).Watermark) != live["queue_watermark"] || port.Queue.At(3).ECNMarked-live["queue_ecn_marked"] > 12 {
+		t.Errorf("the result has %+v, queue 3 %+v; when paused %v", port, port.Queue.At(3), live)
 	}
 }
 

@@ -38,7 +38,12 @@ func TestSlots(t *testing.T) {
 				apart++
 			}
 			for slot := range engines {
-				engines[slot] = buildEngine(t, p, func(d int32) bool { return int(owner[d]) == slot })
+				own, _, err := topology.ResolveUnrouted([]topology.Source{{Name: "fabric.yaml", Text: []byte(text)}}, nil, nil) // as a member does
+				if err != nil {
+					t.Fatal(err)
+				}
+				own.Run = p.Run
+				engines[slot] = buildEngine(t, own, func(d int32) bool { return int(owner[d]) == slot })
 			}
 			got := actortest.RunSlots(engines, division, owner)[0]
 			var digest actors.Digest

@@ -17,7 +17,7 @@ func TestSwitch(t *testing.T) { testDir(t, "switch") }
 func group(t *testing.T, file string, port int, sets ...string) *result.PGCounters {
 	t.Helper()
 	res := run(t, filepath.Join(examples, "switch", file), 1, sets...)
-	g := res.Switches["leaf1"].Ports[fmt.Sprint(port)].PG["3"]
+	g := res.Switches["leaf1"].Ports[fmt.Sprint(port)].PG.At(3)
 	if g == nil {
 		t.Fatalf("%s: leaf1:%d has no group 3", file, port)
 	}

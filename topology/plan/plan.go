@@ -49,7 +49,7 @@ const (
 )
 
 // A Plan is a fully resolved fabric file. It is shared between goroutines and
-// must not be modified once a run has started.
+// must not be modified once a run has started, except by [Plan.RequireRoutes].
 type Plan struct {
 	Name       string
 	Seed       uint64
@@ -75,6 +75,9 @@ type Plan struct {
 	Model  [32]byte       // like Hash, but ignoring captures, telemetry and expectations
 
 	Recordings map[uint32]*Recording // by RNIC number; nil if no programs are replayed
+
+	// Router is nil if every switch has its routes; see [Plan.RequireRoutes].
+	Router func(wanted func(device int32) bool) `json:"-"`
 
 	DeviceIDs map[string]int32 // by device name
 	Text      []byte           // see [Plan.Resolved]

@@ -17,6 +17,7 @@ const maxPathLength = 8
 // CanReach reports whether the routes lead from a port to the fabric port of an
 // RNIC that has the given index, without using a failed cable.
 func (p *Plan) CanReach(from CableEnd, rnic *Device, port uint8, down Outages) bool {
+	p.RequireRoutes(nil)
 	return p.reachesWithin(maxPathLength, from, rnic, min(port, uint8(len(rnic.FabricPorts())-1)), down)
 }
 

@@ -44,3 +44,12 @@ func (d *Device) RouteTo(k uint32, port uint8) int16 {
 	}
 	return int16(d.Route.Lookup(k))
 }
+
+// RequireRoutes fills in the Route, AltRoute and Groups of the wanted switches, or of
+// all switches if wanted is nil. Only the members of a cluster resolve plans that lack
+// them (docs/adr/0018-start-and-end.md). It is safe for concurrent use.
+func (p *Plan) RequireRoutes(wanted func(device int32) bool) {
+	if p.Router != nil {
+		p.Router(wanted)
+	}
+}

@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"iter"
+	"math/bits"
 	"slices"
 
 	"github.com/rocemu/rocemu/nodes/roce"
@@ -74,43 +75,63 @@ type arrival struct {
 	port   uint16
 }
 
-// volumes sums traffic by key and keeps the keys in insertion order.
-type volumes[K comparable] struct {
-	index map[K]int
+// A volumeKey fits into 64 bits.
+type volumeKey interface {
+	comparable
+	packBits() uint64
+}
+
+func (a address) packBits() uint64 { return uint64(a) }
+func (a arrival) packBits() uint64 { return uint64(a.device)<<16 | uint64(a.port) }
+func (t turnID) packBits() uint64 {
+	return uint64(t.class)<<32 | uint64(t.in)<<16 | uint64(uint16(t.group))
+}
+
+// volumes sums traffic by key and keeps the keys in insertion order. With a Go map as
+// its index, tracing a large fabric would take twice the time and memory.
+type volumes[K volumeKey] struct {
+	index []int32 // 1 + position in keys, or 0; open addressing, at most half full
 	keys  []K
 	sums  []Volume
 }
 
-// minIndexed is the number of keys from which a map beats a linear search.
-const minIndexed = 64
-
 func (s *volumes[K]) add(key K, v Volume) {
-	i, ok := s.index[key]
-	if len(s.keys) < minIndexed {
-		i = slices.Index(s.keys, key)
-		ok = i >= 0
+	if 2*len(s.keys) == len(s.index) {
+		s.grow()
 	}
-	if ok {
-		s.sums[i].add(v)
+	entry := s.findEntry(key)
+	if *entry > 0 {
+		s.sums[*entry-1].add(v)
 		return
 	}
-	if len(s.keys) == minIndexed/8 { // probably a whole rack; save three reallocations
-		s.keys, s.sums = slices.Grow(s.keys, minIndexed-len(s.keys)), slices.Grow(s.sums, minIndexed-len(s.keys))
+	s.keys, s.sums = append(s.keys, key), append(s.sums, v)
+	*entry = int32(len(s.keys))
+}
+
+// findEntry returns the entry of the index that has key, or the free one that should.
+func (s *volumes[K]) findEntry(key K) *int32 {
+	const fibonacci = 0x9E3779B97F4A7C15
+	i, _ := bits.Mul64(key.packBits()*fibonacci, uint64(len(s.index)))
+	for s.index[i] > 0 && s.keys[s.index[i]-1] != key {
+		if i++; i == uint64(len(s.index)) {
+			i = 0
+		}
 	}
-	if s.keys, s.sums = append(s.keys, key), append(s.sums, v); len(s.keys) < minIndexed {
-		return
-	}
-	if s.index == nil {
-		s.index = map[K]int{}
-	}
-	for i := len(s.index); i < len(s.keys); i++ {
-		s.index[s.keys[i]] = i
+	return &s.index[i]
+}
+
+func (s *volumes[K]) grow() {
+	n := max(6, 3*len(s.keys))
+	s.index, s.keys, s.sums = make([]int32, 2*n), append(make([]K, 0, n), s.keys...), append(make([]Volume, 0, n), s.sums...)
+	for i, key := range s.keys {
+		*s.findEntry(key) = int32(i + 1)
 	}
 }
 
+// reset takes time in proportion to the keys, however large the index has grown.
 func (s *volumes[K]) reset() {
-	if len(s.index) > 0 {
-		clear(s.index)
+	for _, key := range slices.Backward(s.keys) {
+		*s.findEntry(key) = 0
 	}
 	s.keys, s.sums = s.keys[:0], s.sums[:0]
 }
@@ -118,7 +139,7 @@ func (s *volumes[K]) reset() {
 // classID is an index into tracer.classes.
 type classID int32
 
-// turnID is a TurnKey in eight bytes, which makes it a fast map key.
+// turnID is a TurnKey in eight bytes.
 type turnID struct {
 	class classID
 	in    uint16
@@ -134,6 +155,7 @@ type tracer struct {
 	bundleByKey    map[bundleKey]*bundle
 
 	switches []*switchTraffic // by device; nil for an RNIC
+	frontier volumes[arrival] // scratch space for walkBundle; the ports are 0
 }
 
 // switchTraffic is the traffic that reaches one switch.
@@ -254,7 +276,8 @@ func (t *tracer) walkBundle(b *bundle) {
 	last := t.lastSwitch(b.destination)
 	arrivals, sums := b.sources.keys, b.sources.sums
 	for hop := 0; hop < maxHops && len(arrivals) > 0; hop++ {
-		var switches volumes[int32]
+		switches := &t.frontier
+		switches.reset()
 		for i, at := range arrivals {
 			switch {
 			case at.device == last:
@@ -262,12 +285,12 @@ func (t *tracer) walkBundle(b *bundle) {
 				s.deliveries = append(s.deliveries, delivery{b, sums[i], at.port, len(s.turns.keys)})
 			case t.plan.Devices[at.device].Switch != nil:
 				t.addTurn(at, b.class, b.destination, sums[i])
-				switches.add(at.device, sums[i])
+				switches.add(arrival{device: at.device}, sums[i])
 			}
 		}
 		arrivals, sums = arrivals[:0], sums[:0]
-		for i, id := range switches.keys {
-			d := &t.plan.Devices[id]
+		for i, at := range switches.keys {
+			d := &t.plan.Devices[at.device]
 			group := b.destination.routeAt(d)
 			if group < 0 {
 				continue
