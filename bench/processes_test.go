@@ -13,15 +13,9 @@ import (
 
 // BenchmarkProcesses times the whole command with two processes, and in turn two
 // independent runs of half the fabric side by side. The ratio of their medians is 1
-// if distribution costs nothing. $EMUCTL names a build to use instead of a new one.
+// if distribution costs nothing.
 func BenchmarkProcesses(b *testing.B) {
-	emuctl := os.Getenv("EMUCTL")
-	if emuctl == "" {
-		emuctl = filepath.Join(b.TempDir(), "emuctl")
-		if out, err := exec.Command("go", "build", "-o", filepath.Dir(emuctl), "../cmd/...").CombinedOutput(); err != nil {
-			b.Fatalf("%v: %s", err, out)
-		}
-	}
+	emuctl := buildCommands(b)
 	const pod = "../examples/pod-3072.yaml --set expect=[]" // the other files have no expectations either
 	for _, w := range []struct{ name, whole, half string }{
 		{"apart", "pods-apart.yaml", pod},
@@ -48,6 +42,23 @@ func BenchmarkProcesses(b *testing.B) {
 			})
 		}
 	}
+}
+
+// buildCommands returns the path of emuctl, with emud beside it. $EMUCTL names a build
+// to use instead of a new one.
+func buildCommands(b *testing.B) string {
+	if emuctl := os.Getenv("EMUCTL"); emuctl != "" {
+		return emuctl
+	}
+	dir := b.TempDir()
+	if out, err := exec.Command("go", "build", "-o", dir, "../cmd/...").CombinedOutput(); err != nil {
+		b.Fatalf("%v: %s", err, out)
+	}
+	return filepath.Join(dir, "emuctl")
+}
+
+func findDigest(summary []byte) string {
+	return string(regexp.MustCompile(`digest +\w+`).Find(summary))
 }
 
 // listFlows writes the flows of pods-apart.yaml for a number of PODs to a CSV file, and
@@ -78,7 +89,7 @@ func timeRuns(b *testing.B, emuctl, args string, copies int) (seconds float64, d
 		}()
 	}
 	for range copies {
-		digest = string(regexp.MustCompile(`digest +\w+`).Find(<-outputs))
+		digest = findDigest(<-outputs)
 	}
 	return time.Since(start).Seconds(), digest
 }
