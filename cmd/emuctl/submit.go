@@ -48,12 +48,15 @@ func (a *app) submitRun(ctx context.Context, files []string, f *submitFlags) err
 	if f.Out != "" && !f.Wait {
 		return errors.New("--out needs --wait; emuctl result --out DIR fetches the result later")
 	}
-	_, restoreGC := sim.TuneGC(1, 1)
+	loaded, restoreGC := sim.TuneGC(1, 1)
 	defer restoreGC()
 	sim.DelayFirstGC(firstGCBytes)
 	l, err := loadFabric(files, f.Set, f.Seed)
 	if err != nil {
 		return err
+	}
+	if !f.NoSeries { // reading the samples leaves much garbage
+		loaded()
 	}
 	s := remote.Spec(l.plan)
 	s.Members, s.Batch, s.Pause, s.Series, s.Splits = f.Members, f.Batch, f.Pause, !f.NoSeries, !f.NoSeries

@@ -104,3 +104,19 @@ func TestOutageOfBusEvictsNobody(t *testing.T) {
 		}
 	})
 }
+
+// A run waits for further members only shortly after one has started. The sleeps are simulated.
+func TestMembershipSettles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := newTestLeader()
+		for _, boot := range []string{"first", "restarted"} {
+			for second := range 4 {
+				l.ObserveHeartbeat(Heartbeat{Member: ledger.Member{Name: "m", Boot: boot, Build: "b"}})
+				if l.Step(); l.isMembershipSettled() != (second >= 2) {
+					t.Errorf("%s boot, after %d s: settled is %t", boot, second, second < 2)
+				}
+				time.Sleep(time.Second)
+			}
+		}
+	})
+}
