@@ -23,7 +23,6 @@ import (
 
 const (
 	requestTimeout = 10 * time.Second // for one request to the coordinators
-	queryTimeout   = 5 * time.Second  // for one query to all slots
 	ledgerLag      = time.Second      // how far a coordinator may lag behind a submission
 )
 
@@ -43,7 +42,8 @@ type Run struct {
 	plan      *plan.Plan       // with the live faults of status
 	status    *coord.RunStatus // as of the last refresh
 	final     *ledger.Run      // nil until Collect has seen the end
-	hasSplits bool             // the slots log the frames needed to split completion times
+	isBatch   bool
+	hasSplits bool // the slots log the frames needed to split completion times
 }
 
 // Spec returns the submission for a plan: one self-contained fabric file.
@@ -71,7 +71,7 @@ func Open(ctx context.Context, c *client.Client, id string, submitted *plan.Plan
 	}
 	r := &Run{
 		ID: status.ID, Start: time.Unix(0, entry.Spec.Epoch),
-		client: c, submitted: submitted, status: status, hasSplits: entry.Spec.Splits,
+		client: c, submitted: submitted, status: status, hasSplits: entry.Spec.Splits, isBatch: entry.Spec.Batch,
 	}
 	r.plan, err = emu.WithFaults(submitted, status.Faults)
 	return r, err
@@ -159,9 +159,18 @@ func (r *Run) fetchEntry(ctx context.Context) (*ledger.Run, error) {
 	return r.client.Run(ctx, r.ID)
 }
 
+// queryTimeout limits one query to all slots. They respond at meetings, which can be
+// seconds apart in a batch run.
+func (r *Run) queryTimeout() time.Duration {
+	if r.isBatch {
+		return 20 * time.Second
+	}
+	return 5 * time.Second
+}
+
 // querySlots sends q to every slot and returns the responses by slot.
 func (r *Run) querySlots(ctx context.Context, q slot.Query) ([]slot.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.queryTimeout())
 	defer cancel()
 	return r.client.Query(ctx, len(r.status.Slots), q)
 }

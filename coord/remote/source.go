@@ -83,7 +83,7 @@ func (r *Run) readCounters(ctx context.Context) (*watch.Sample, error) {
 		}
 		return watch.FinalSample(res), nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.queryTimeout())
 	defer cancel()
 	responses, err := r.client.QueryAligned(ctx, len(r.status.Slots), slot.Query{Run: r.ID, Kind: emu.QueryCounters})
 	if err != nil {
@@ -287,7 +287,7 @@ func (r *Run) readResult(ctx context.Context, merger *emu.Merger) (*result.Resul
 }
 
 func (r *Run) queryParts(ctx context.Context, entry *ledger.Run) ([]slot.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*queryTimeout) // parts are large
+	ctx, cancel := context.WithTimeout(ctx, 3*r.queryTimeout()) // parts are large
 	defer cancel()
 	return r.client.QueryAligned(ctx, len(entry.Slots), slot.Query{Run: r.ID, Kind: emu.QueryParts})
 }
