@@ -122,6 +122,7 @@ func TestFullDisk(t *testing.T) {
 	want := alone(t, plan)
 	t.Run("with an object store", func(t *testing.T) {
 		m := startMachines(t, 1, 1, 1, func(m *machines) { mountTinyDisk(t, filepath.Join(m.dir, "e1")) })
+		m.setDiskFull("e1", true)
 		got, run, _ := m.result(m.submit(plan, 2, func(s *ledger.RunSpec) { s.CheckpointMS = 200 }), nil)
 		same(t, got, want)
 		t.Logf("%d moves, %d checkpoints", run.Moves, len(run.Checkpoints))
@@ -131,6 +132,7 @@ func TestFullDisk(t *testing.T) {
 			m.bare = true
 			mountTinyDisk(t, filepath.Join(m.dir, "e1"))
 		})
+		m.setDiskFull("e1", true)
 		run, err := m.c.Wait(within(t, time.Minute), m.submit(plan, 2, nil), nil)
 		if err != nil {
 			t.Fatal(err)

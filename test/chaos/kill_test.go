@@ -1,11 +1,14 @@
 package chaos
 
 import (
+	"errors"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/rocemu/rocemu/clock"
 	"github.com/rocemu/rocemu/coord/ledger"
+	"github.com/rocemu/rocemu/coord/remote"
 )
 
 // long is a fabric whose run lasts seconds on several processes.
@@ -68,10 +71,20 @@ func TestKill(t *testing.T) {
 	t.Run("two, from checkpoints", func(t *testing.T) {
 		skipUnlessChaos(t)
 		l := cluster(t, 3, nil)
-		id := l.submit(long.plan(t), 3, ckpt(400))
+		id := l.submit(long.plan(t), 3, func(s *ledger.RunSpec) { s.Pause = true })
+		ctx := within(t, time.Minute)
+		accepted, saveErr := l.c.Save(ctx, ledger.Entry{Name: "early", At: clock.Time(50 * clock.Microsecond)})
+		_, stepErr := l.c.Step(ctx, 200*clock.Microsecond)
+		_, err := remote.AwaitSnapshot(ctx, l.c, "early", &accepted, func(clock.Time) {})
+		if err := errors.Join(saveErr, stepErr, err); err != nil {
+			t.Fatal(err)
+		}
 		l.progressed(id, 2500)
 		l.signal("p2", syscall.SIGKILL)
 		l.signal("p3", syscall.SIGKILL)
+		if err := l.c.Resume(ctx); err != nil {
+			t.Fatal(err)
+		}
 		t.Logf("windows advance again after %v", l.recovered(id))
 		got, run, _ := l.result(id, nil)
 		same(t, got, want)
