@@ -318,7 +318,8 @@ func TestQuorumLost(t *testing.T) {
 		t.Errorf("state %q", s.Run.State)
 	}
 	t0 := time.Now()
-	if _, err := m.c.Pause(within(t, time.Second)); err == nil || time.Since(t0) > 3*time.Second {
+	pause := &ledger.Entry{Kind: ledger.KindPause}
+	if _, err := m.c.Do(within(t, time.Second), "pause", pause); err == nil || time.Since(t0) > 3*time.Second {
 		t.Errorf("a command without quorum: %v after %v", err, time.Since(t0))
 	}
 	m.awaitStandstill(500 * time.Millisecond)
@@ -328,6 +329,11 @@ func TestQuorumLost(t *testing.T) {
 	m.kill("c2", syscall.SIGCONT)
 	m.kill("c3", syscall.SIGCONT)
 	m.until("quorum", func(s *coord.Status) bool { return s.Quorum })
+	// A suspended coordinator may still hold the pause. A retry with the same ID keeps
+	// that copy from taking effect after the resume.
+	if _, err := m.c.Do(within(t, 10*time.Second), "pause", pause); err != nil {
+		t.Error(err)
+	}
 	if err := m.c.Resume(within(t, 10*time.Second)); err != nil {
 		t.Error(err)
 	}
