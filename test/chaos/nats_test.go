@@ -16,7 +16,9 @@ func TestOneOfThreeServers(t *testing.T) {
 	skipUnlessChaos(t)
 	want := alone(t, long.plan(t))
 	m := startMachines(t, 3, 1, 2, nil)
-	id := m.submit(long.plan(t), 3, func(s *ledger.RunSpec) { s.CheckpointMS = 400 })
+	id := m.submit(long.plan(t), 3, func(s *ledger.RunSpec) { s.CheckpointMS, s.Pause = 400, true })
+	m.check(m.c.Pace(within(t, patience), ledger.Pace{Num: 1, Den: 10_000})) // or it would end before the kills
+	m.check(m.c.Resume(within(t, patience)))
 	m.during("a checkpoint", func(r *coord.RunStatus) bool { return r.Checkpoint > 0 })
 	for i := range 2 {
 		m.kill(natsName(i), syscall.SIGKILL)
