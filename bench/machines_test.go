@@ -82,6 +82,7 @@ func startSlowCluster(b *testing.B, bin string, members int) *slowCluster {
 	for i := range members {
 		c.startDaemon("emud --name m%02d --nats %s --data %s", i, c.url, b.TempDir())
 	}
+	// Poll until all members have joined. This wait is not part of the measurement.
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Second) {
 		out, _ := exec.Command(filepath.Join(bin, "emuctl"), "nodes", "--nats", c.url).CombinedOutput()
 		if bytes.Count(out, []byte(" up ")) == 1+members {

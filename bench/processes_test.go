@@ -44,8 +44,8 @@ func BenchmarkProcesses(b *testing.B) {
 	}
 }
 
-// buildCommands returns the path of emuctl, with emud beside it. $EMUCTL names a build
-// to use instead of a new one.
+// buildCommands builds emuctl and emud in one directory and returns the path of emuctl.
+// If $EMUCTL is set, buildCommands returns that path and builds nothing.
 func buildCommands(b *testing.B) string {
 	if emuctl := os.Getenv("EMUCTL"); emuctl != "" {
 		return emuctl

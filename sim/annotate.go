@@ -38,7 +38,7 @@ func StartAnalysis(p *plan.Plan) *Analysis {
 }
 
 // RecycleMemory waits for the analysis and collects its garbage, which is about as large
-// as the result. Decoding the result then needs no page faults.
+// as the result. Decoding the result then causes fewer page faults.
 func (a *Analysis) RecycleMemory() {
 	a.lints()
 	runtime.GC()

@@ -79,7 +79,7 @@ func routeSwitches(p *plan.Plan, wanted func(int32) bool) *router {
 		d := &p.Devices[i]
 		var trunks []trunk
 		for j := range d.Ports {
-			if port := &d.Ports[j]; len(p.RNICs) == 0 || port.Peer < p.RNICs[0] {
+			if port := &d.Ports[j]; len(p.RNICs) == 0 || port.Peer < p.RNICs[0] { // switches precede RNICs
 				trunks = append(trunks, trunk{port.Peer, uint16(port.Num)})
 			}
 		}

@@ -41,7 +41,7 @@ type CollectOptions struct {
 	Ended    <-chan struct{}        // signals the end sooner than polling does; may be nil
 	// Blobs, if set, is a store of the cluster that this process can read directly.
 	Blobs blob.Store
-	// Analysis, if set, is that of the submitted plan. Otherwise it starts when the run ends.
+	// Analysis covers the submitted plan. If it is nil, Collect starts one after the run.
 	Analysis *sim.Analysis
 }
 

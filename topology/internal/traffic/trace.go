@@ -87,8 +87,8 @@ func (t turnID) packBits() uint64 {
 	return uint64(t.class)<<32 | uint64(t.in)<<16 | uint64(uint16(t.group))
 }
 
-// volumes sums traffic by key and keeps the keys in insertion order. With a Go map as
-// its index, tracing a large fabric would take twice the time and memory.
+// volumes sums traffic by key and keeps the keys in insertion order. It has its own
+// index, because Go maps were the largest cost of tracing a large fabric.
 type volumes[K volumeKey] struct {
 	index []int32 // 1 + position in keys, or 0; open addressing, at most half full
 	keys  []K
